@@ -2,6 +2,8 @@
 #
 # `runbook` names the section of the docs that says what to do. While FlowFabricStoreFails is firing, the rules for its
 # symptoms stay silent on that instance. Keep their windows shorter than `for`, or they fire after the recovery.
+#
+# Every server reports the runs and workers of the whole store, so those rules take the `max` across servers.
 groups:
   - name: flowfabric
     rules:
@@ -108,15 +110,17 @@ groups:
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
       - alert: FlowFabricWorkFails # a run counts as failed only after its last retry
         expr: >-
-          sum by (namespace, kind, lane) (rate(ff_work_outcome_total{outcome=~"error|timeout"}[15m]))
-          > 0.5 * sum by (namespace, kind, lane) (rate(ff_work_outcome_total{outcome!="retry"}[15m]))
+          sum by (namespace, kind, lane) (
+          max by (namespace, kind, lane, outcome) (rate(ff_work_outcome_total{outcome=~"error|timeout"}[15m])))
+          > 0.5 * sum by (namespace, kind, lane) (
+          max by (namespace, kind, lane, outcome) (rate(ff_work_outcome_total{outcome!="retry"}[15m])))
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "More than half of the runs of task {{ $labels.kind }} (stored in queue {{ $labels.lane }}, namespace {{ $labels.namespace }}) are failing. Run `ff list --state failed`."
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
       - alert: FlowFabricWorkExpires # `for` exceeds the window, so a single expiry does not fire it
-        expr: sum by (namespace, kind, lane) (increase(ff_work_expired_total[15m])) > 0
+        expr: max by (namespace, kind, lane) (increase(ff_work_expired_total[15m])) > 0
         for: 20m
         labels: {severity: warning}
         annotations:
@@ -124,17 +128,17 @@ groups:
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
       - alert: FlowFabricWorkRetries # the window covers a backoff of 15 minutes
         expr: >-
-          sum by (lane) (rate(ff_step_outcome_total{outcome="retry"}[16m]))
-          > 0.25 * sum by (lane) (rate(ff_step_outcome_total[16m]))
-          or sum by (lane) (rate(ff_attempt_outcome_total{outcome="retry"}[16m]))
-          > 0.25 * sum by (lane) (rate(ff_attempt_outcome_total[16m]))
+          max by (lane) (rate(ff_step_outcome_total{outcome="retry"}[16m]))
+          > 0.25 * sum by (lane) (max by (lane, outcome) (rate(ff_step_outcome_total[16m])))
+          or max by (lane) (rate(ff_attempt_outcome_total{outcome="retry"}[16m]))
+          > 0.25 * sum by (lane) (max by (lane, outcome) (rate(ff_attempt_outcome_total[16m])))
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "Runs stored in queue {{ $labels.lane }} keep retrying, so a service may be down. Run `ff list --status retrying`."
           runbook: doc/reference/metrics.md#runs-wait-fail-or-crash
       - alert: FlowFabricWorkersCrash # a single crash does not fire it
-        expr: sum by (namespace, kind, lane) (increase(ff_work_worker_lost_total[5m])) > 0
+        expr: max by (namespace, kind, lane) (increase(ff_work_worker_lost_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

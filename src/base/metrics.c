@@ -103,7 +103,7 @@ struct ff_str metric_work(struct arena *arena, struct ff_str namespace_, struct 
 
 /* ---- cells ---- */
 
-enum kind { COUNTER, GAUGE, SPAN, TIMES, WORK };
+enum kind { COUNTER, GAUGE, SPAN, TIMES, WORK, TOTAL };
 
 #define ROWS_none 1
 #define ROWS_lane METRIC_NAMES
@@ -116,6 +116,7 @@ enum kind { COUNTER, GAUGE, SPAN, TIMES, WORK };
 #define ROWS_shard METRIC_NAMES
 #define COLUMNS(list) (METRIC_##list##_WORDS ? METRIC_##list##_WORDS : 1)
 #define CELL_COUNTER _Atomic uint64_t
+#define CELL_TOTAL _Atomic uint64_t /* stays 0 */
 #define CELL_GAUGE _Atomic uint64_t
 #define CELL_SPAN _Atomic uint64_t
 #define CELL_TIMES struct metric_times
@@ -317,10 +318,14 @@ static bool is_blank(const struct info *m, unsigned name) {
   return true;
 }
 
+static struct ff_str overflow_name(const struct names *t) {
+  return t->labels[1] ? TEXT_LIT("other\0other\0other") : TEXT_LIT("other");
+}
+
 /* A real name may be `other` too. Prometheus rejects duplicate series, so it shares that of the overflow. */
 static void render_names(const struct info *m, struct buffer *labels, struct buffer *out) {
   struct names *t = &tables[m->names];
-  struct ff_str other = t->labels[1] ? TEXT_LIT("other\0other\0other") : TEXT_LIT("other");
+  struct ff_str other = overflow_name(t);
   unsigned namesake = OTHER;
   for (unsigned at = 0; at < PLACES; at++) {
     const struct name *n = atomic_load_explicit(&t->places[at], memory_order_acquire);
@@ -331,7 +336,7 @@ static void render_names(const struct info *m, struct buffer *labels, struct buf
   if (namesake != OTHER || !is_blank(m, OTHER)) render_row(m, OTHER, namesake, other, labels, out);
 }
 
-/* The text of the gauges whose series are all replaced at once. */
+/* The text of the metrics whose series are all replaced at once. */
 static pthread_mutex_t replaced_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct buffer replaced_texts[METRICS];
 
@@ -383,6 +388,59 @@ void metric_set_stuck_runs(const struct metric_stuck *series, size_t count) {
   buffer_fini(&labels);
 }
 
+int metric_total_position(enum metric metric, unsigned word) {
+  switch (metric) {
+#define POSITION(id, position) \
+  case METRIC_##id: return (position) + (int)word;
+    METRIC_TOTALS(POSITION)
+#undef POSITION
+    default: return -1;
+  }
+}
+
+enum metric_label metric_label_of(enum metric metric) { return infos[metric].names; }
+
+struct ff_str metric_format_labels(enum metric_label label, struct ff_str name,
+                                   struct arena *arena) {
+  struct buffer labels;
+  buffer_init(&labels);
+  add_names(&labels, &tables[label], name.ptr ? name : overflow_name(&tables[label]));
+  struct ff_str text = arena_text(arena, buffer_text(&labels));
+  buffer_fini(&labels);
+  return text;
+}
+
+enum metric_label metric_parse_label(struct ff_str labels) {
+  for (unsigned label = METRIC_LABEL_none + 1; label < METRIC_LABELS; label++)
+    if (text_starts_with(labels, tables[label].labels[0])) return label;
+  return METRIC_LABEL_none;
+}
+
+static void render_totals(enum metric metric, const struct metric_totals *row,
+                          struct buffer *labels, struct buffer *out) {
+  const struct info *m = &infos[metric];
+  for (unsigned word = 0; word < m->columns; word++) {
+    buffer_clear(labels);
+    buffer_append_text(labels, row->labels);
+    if (m->words[0]) add_label(labels, m->label, ff_text(m->words[word]));
+    render_number(m, row->counts[metric_total_position(metric, word)], buffer_text(labels), out);
+  }
+}
+
+void metric_set_totals(const struct metric_totals *rows, size_t count) {
+  struct buffer labels, text;
+  buffer_init(&labels);
+  for (unsigned metric = 0; metric < METRICS; metric++) {
+    if (infos[metric].kind != TOTAL) continue;
+    buffer_init(&text);
+    for (size_t i = 0; i < count; i++)
+      if (metric_parse_label(rows[i].labels) == infos[metric].names)
+        render_totals(metric, &rows[i], &labels, &text);
+    replace_series(metric, text);
+  }
+  buffer_fini(&labels);
+}
+
 static void render_replaced(unsigned metric, struct buffer *out) {
   pthread_mutex_lock(&replaced_lock);
   buffer_append_text(out, buffer_text(&replaced_texts[metric]));
@@ -390,15 +448,16 @@ static void render_replaced(unsigned metric, struct buffer *out) {
 }
 
 void metrics_render(struct buffer *out) {
-  static const char *const types[] = {"counter", "gauge", "gauge", "histogram",
-                                      "histogram"};
+  static const char *const types[] = {"counter",   "gauge",     "gauge",
+                                      "histogram", "histogram", "counter"};
   struct buffer labels;
   buffer_init(&labels);
   for (unsigned i = 0; i < METRICS; i++) {
     const struct info *m = &infos[i];
     buffer_printf(out, "# HELP %s %s\n# TYPE %s %s\n", m->name, m->help, m->name, types[m->kind]);
     if ((m->kind == GAUGE || m->kind == SPAN) && !known[i]) continue;
-    if (i == METRIC_queue_runs || i == METRIC_queue_paused_runs || i == METRIC_stuck_runs)
+    if (m->kind == TOTAL || i == METRIC_queue_runs || i == METRIC_queue_paused_runs ||
+        i == METRIC_stuck_runs)
       render_replaced(i, out);
     else if (m->names) render_names(m, &labels, out);
     else render_row(m, 0, 0, (struct ff_str){0}, &labels, out);

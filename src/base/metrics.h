@@ -84,6 +84,24 @@ struct metric_stuck {
 /* Replaces all series of ff_stuck_runs. */
 void metric_set_stuck_runs(const struct metric_stuck *series, size_t count);
 
+/* ---- totals: counters that the engines add to the store, and that this registry only renders ---- */
+
+enum { METRIC_TOTAL_COUNTS = 16 };
+/* The position of that series in metric_totals.counts, or -1 if the metric is not a TOTAL. */
+int metric_total_position(enum metric, unsigned word);
+enum metric_label metric_label_of(enum metric);
+/* Formats a name as Prometheus labels, such as lane="mail". An absent name is `other`. */
+struct ff_str metric_format_labels(enum metric_label, struct ff_str name, struct arena *);
+/* The kind of name that metric_format_labels was given. */
+enum metric_label metric_parse_label(struct ff_str labels);
+
+struct metric_totals {
+  struct ff_str labels;
+  uint64_t counts[METRIC_TOTAL_COUNTS];
+};
+/* Replaces all series of every TOTAL. */
+void metric_set_totals(const struct metric_totals *rows, size_t count);
+
 /* Everything, as Prometheus reads it. */
 void metrics_render(struct buffer *out);
 

@@ -9,12 +9,7 @@
 
 /* ---- curves ---- */
 
-static uint64_t count_ended(unsigned lane) {
-  return metric_get(METRIC_attempt_outcome, lane, METRIC_end_ok) +
-         metric_get(METRIC_attempt_outcome, lane, METRIC_end_error) +
-         metric_get(METRIC_attempt_outcome, lane, METRIC_end_timeout) +
-         metric_get(METRIC_attempt_outcome, lane, METRIC_end_cancelled);
-}
+static uint64_t count_ended(unsigned lane) { return metric_get(METRIC_claim_to_end, lane, 0); }
 
 void curves_begin(struct lane_curves *c, int64_t now_ms) {
   memset(c, 0, sizeof *c);

@@ -21,6 +21,12 @@
 
 /* ---- reading ---- */
 
+/* Reading the statistics stores the latest outcomes. */
+static void store_outcomes(void) {
+  struct ff_read_stats_args args = FF_ARGS(read_stats);
+  assert_int_equal(ff_read_stats(world.engine, &args, NULL, NULL), FF_OK);
+}
+
 static void scrape(void) {
   assert_ask("GET /metrics", "", NULL, 200, "# TYPE ff_build_info gauge\n");
 }
@@ -91,6 +97,7 @@ static void steps(void **state) {
                       FF_WITH(fail_step, .handle = h, .name = ff_text("b"),
                               .retry_policy_json = again),
                       NULL, e));
+  store_outcomes();
   scrape();
   assert_told("ff_step_outcome_total{lane=\"steps\",outcome=\"done\"}", 1);
   assert_told("ff_step_outcome_total{lane=\"steps\",outcome=\"retry\"}", 1);
@@ -119,6 +126,7 @@ static void attempts(void **state) {
   MUST(ff_fail(world.engine, FF_WITH(fail, .handle = h, .reason = ff_text("no")), NULL, e));
   (void)claim("ends");          /* finds nothing, and counts */
   (void)claim("never-made-up"); /* a lane that nobody registered has no name of its own */
+  store_outcomes();
   scrape();
   assert_told("ff_attempt_outcome_total{lane=\"ends\",outcome=\"ok\"}", 1);
   assert_told("ff_attempt_outcome_total{lane=\"ends\",outcome=\"error\"}", 1);
@@ -710,7 +718,8 @@ static void unknown_gauges(void **state) {
   assert_non_null(strstr(text.ptr, "# TYPE ff_executions gauge\n"));
   assert_null(strstr(text.ptr, "\nff_executions{"));
   assert_null(strstr(text.ptr, "\nff_workers_alive "));
-  assert_non_null(strstr(text.ptr, "\nff_attempt_outcome_total{lane=\"early\""));
+  assert_null(strstr(text.ptr, "\nff_attempt_outcome_total{"));
+  assert_non_null(strstr(text.ptr, "\nff_store_conflicts_total 0"));
   buffer_fini(&text);
 }
 

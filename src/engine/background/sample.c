@@ -10,6 +10,7 @@
 #include "engine/background/run_gauges.h"
 #include "engine/background/sample_queues.h"
 #include "engine/background/sample_stuck.h"
+#include "engine/background/sample_totals.h"
 #include "engine/common/clock.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
@@ -265,8 +266,11 @@ bool sample_refresh(struct engine *e, const void *args) {
   uint32_t stream_ops = e->gate.stream_ops;
   for (uint32_t i = 0; view_member(e, i); i++) stream_ops += view_member(e, i)->gate.stream_ops;
   metric_set(METRIC_stream_ops, 0, 0, stream_ops);
-  return refresh_sweep(e, queue_sample_sweep(e), queue_sample_step, false) ||
-         refresh_sweep(e, &modules_of(e)->sample->sweep, step, false) || stuck_gauge_refresh(e);
+  bool more = refresh_sweep(e, queue_sample_sweep(e), queue_sample_step, false) ||
+              refresh_sweep(e, &modules_of(e)->sample->sweep, step, false) ||
+              stuck_gauge_refresh(e);
+  if (!more) totals_sample_refresh(e);
+  return more;
 }
 
 static void continue_sweep(struct engine *e, struct gauge_sweep *s,

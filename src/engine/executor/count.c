@@ -62,6 +62,7 @@ void count_batch(const struct overlay *overlay) {
   unsigned name = 0;
   for (uint32_t i = 0; i < count; i++) {
     const struct overlay_count *c = &counts[i];
+    if (metric_total_position(c->metric, c->word) >= 0) continue; /* stats_collect adds it */
     if (c->name.ptr != text.ptr) name = metric_name_of(c->metric, text = c->name);
     metric_add(c->metric, name, c->word, c->n);
   }

@@ -30,6 +30,7 @@
   X(queue_sample) \
   X(run_gauges) \
   X(shared_count) \
+  X(totals_sample) \
   X(stuck_gauge)
 
 struct modules {

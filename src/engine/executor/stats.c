@@ -1,5 +1,6 @@
 /*
- * Sums the samples of committed batches by task and minute, and adds the sums to the store a few seconds later.
+ * Sums the samples of committed batches by task and minute, and their outcome counts by label. Adds the sums to the
+ * store a few seconds later.
  *
  * An idle engine has nothing pending and writes nothing.
  */
@@ -11,7 +12,7 @@
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "engine/executor/lanes.h"
-#include "op/stats/stats.h"
+#include "op/stats/totals.h"
 #include "op/values/values.h"
 
 #include <stdlib.h>
@@ -27,7 +28,8 @@ enum {
 
 struct pending_sum {
   struct pending_sum *next, *next_in_chain;
-  struct ff_str task;
+  enum metric_label label; /* none, unless this is a row of totals */
+  struct ff_str name;      /* the task, or the name that has that label */
   int64_t starts_at;
   struct stats_sum sum;
 };
@@ -35,7 +37,7 @@ struct pending_sum {
 struct stats_table {
   struct arena arena;
   struct pending_sum *unwritten, *chains[CHAINS];
-  uint32_t count;
+  uint32_t counts[METRIC_LABELS];
   uint64_t write_id;
 };
 
@@ -44,6 +46,7 @@ struct pending_stats {
   struct stats_table *filling;
   pthread_mutex_t write_lock;  /* guards `writing`, and is held while it is written */
   struct stats_table *writing; /* stays set after a failed write, which is repeated unchanged */
+  _Atomic uint64_t writes;     /* successful ones */
 };
 
 static void table_free(struct stats_table *table) {
@@ -70,21 +73,53 @@ const struct module pending_stats_module = {
 
 /* ---- collecting ---- */
 
-static struct pending_sum *find_sum(struct stats_table *table, struct ff_str task,
-                                    int64_t starts_at) {
-  uint64_t hash = hash_mix64(hash_fnv1a64(task.ptr, task.len) + (uint64_t)starts_at);
+static struct pending_sum *find_sum(struct stats_table *table, enum metric_label label,
+                                    struct ff_str name, int64_t starts_at, bool is_overflow) {
+  uint64_t hash = hash_mix64(hash_fnv1a64(name.ptr, name.len) + (uint64_t)starts_at);
   struct pending_sum **chain = &table->chains[hash % CHAINS];
   for (struct pending_sum *s = *chain; s; s = s->next_in_chain)
-    if (s->starts_at == starts_at && text_equal(s->task, task)) return s;
-  if (table->count >= SUMS_MAX && !text_equal_c(task, OTHER_TASKS)) return NULL;
+    if (s->label == label && s->starts_at == starts_at && text_equal(s->name, name)) return s;
+  if (table->counts[label] >= SUMS_MAX && !is_overflow) return NULL;
   struct pending_sum *s = ARENA_NEW(&table->arena, struct pending_sum);
-  s->task = arena_text(&table->arena, task);
+  s->label = label;
+  s->name = name.ptr ? arena_text(&table->arena, name) : name;
   s->starts_at = starts_at;
   s->next_in_chain = *chain;
   s->next = table->unwritten;
   table->unwritten = *chain = s;
-  table->count++;
+  table->counts[label]++;
   return s;
+}
+
+static void collect_samples(struct stats_table *table, const struct stats_sample *samples,
+                            uint32_t count) {
+  struct pending_sum *s = NULL;
+  for (const struct stats_sample *sample = samples; sample < samples + count; sample++) {
+    int64_t starts_at = stats_interval_start(sample->clock, 1);
+    if (!s || s->starts_at != starts_at || !text_equal(s->name, sample->task))
+      s = find_sum(table, METRIC_LABEL_none, sample->task, starts_at, false);
+    if (!s) s = find_sum(table, METRIC_LABEL_none, TEXT_LIT(OTHER_TASKS), starts_at, true);
+    stats_sum_add_sample(&s->sum, sample);
+  }
+}
+
+/* Returns whether a run has lost its worker. */
+static bool collect_totals(struct stats_table *table, const struct overlay_count *counts,
+                           const struct overlay_count *end) {
+  struct pending_sum *latest[METRIC_LABELS] = {0};
+  bool has_lost_worker = false;
+  for (const struct overlay_count *c = counts; c < end; c++) {
+    int position = metric_total_position(c->metric, c->word);
+    if (position < 0) continue;
+    enum metric_label label = metric_label_of(c->metric);
+    struct pending_sum *s = latest[label];
+    if (!s || !text_equal(s->name, c->name)) s = find_sum(table, label, c->name, 0, false);
+    if (!s) s = find_sum(table, label, (struct ff_str){0}, 0, true);
+    s->sum.durations.counts[position] += c->n;
+    latest[label] = s;
+    has_lost_worker |= c->metric == METRIC_work_worker_lost;
+  }
+  return has_lost_worker;
 }
 
 /* Engines add to the same rows, so engines that became busy together must not all write at the same moment. */
@@ -96,25 +131,23 @@ static int64_t next_write_at(struct engine *e) {
 
 void stats_collect(struct engine *e, const struct overlay *overlay) {
   struct pending_stats *p = modules_of(e)->pending_stats;
-  uint32_t count;
-  const struct stats_sample *samples = overlay_samples(overlay, &count);
-  if (!count) return;
+  uint32_t sample_count, count;
+  const struct stats_sample *samples = overlay_samples(overlay, &sample_count);
+  const struct overlay_count *counts = overlay_counts(overlay, &count);
+  while (count && metric_total_position(counts->metric, counts->word) < 0) counts++, count--;
+  if (!sample_count && !count) return;
   pthread_mutex_lock(&p->lock);
   bool first = !p->filling;
   if (first) {
     p->filling = heap_zalloc(sizeof *p->filling);
     arena_init(&p->filling->arena);
   }
-  struct pending_sum *s = NULL;
-  for (const struct stats_sample *sample = samples; sample < samples + count; sample++) {
-    int64_t starts_at = stats_interval_start(sample->clock, 1);
-    if (!s || s->starts_at != starts_at || !text_equal(s->task, sample->task))
-      s = find_sum(p->filling, sample->task, starts_at);
-    if (!s) s = find_sum(p->filling, TEXT_LIT(OTHER_TASKS), starts_at);
-    stats_sum_add_sample(&s->sum, sample);
-  }
+  if (sample_count) collect_samples(p->filling, samples, sample_count);
+  bool has_lost_worker = count && collect_totals(p->filling, counts, counts + count);
   pthread_mutex_unlock(&p->lock);
-  if (first) duty_due(e, &e->due->next_stats, next_write_at(e));
+  /* The reclaimed run may kill this process next, so its count can't wait. */
+  if (has_lost_worker) duty_due(e, &e->due->next_stats, store_now(e));
+  else if (first) duty_due(e, &e->due->next_stats, next_write_at(e));
 }
 
 /* ---- writing ---- */
@@ -128,7 +161,8 @@ static bool write_page(struct engine *e, struct stats_table *table) {
   struct pending_sum *s = table->unwritten;
   for (; s && args.count < SUMS_PER_WRITE; s = s->next) {
     struct task_stats *row = &rows[args.count++];
-    row->task = s->task;
+    row->minutes = s->label ? 0 : 1;
+    row->task = s->label ? metric_format_labels(s->label, s->name, &arena) : s->name;
     row->starts_at = s->starts_at;
     stats_sum_to_row(&s->sum, row, &arena);
   }
@@ -142,6 +176,7 @@ static bool write_page(struct engine *e, struct stats_table *table) {
   }
   table->unwritten = s;
   table->write_id = 0;
+  modules_of(e)->pending_stats->writes++;
   return true;
 }
 
@@ -175,6 +210,12 @@ void stats_write_at_close(struct engine *e) {
 }
 
 /* ---- reading ---- */
+
+uint64_t stats_count_writes(const struct engine *e) {
+  uint64_t writes = modules_of(e)->pending_stats->writes;
+  for (uint32_t i = 0; view_member(e, i); i++) writes += stats_count_writes(view_member(e, i));
+  return writes;
+}
 
 enum ff_rc read_stats_run(struct engine *e, const void *args, void *result,
                           struct ff_error *error) {

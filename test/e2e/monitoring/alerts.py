@@ -39,6 +39,10 @@ class Incident(Recording):
         self.targets[instance] = self.start(FfServer(url, self.work / f"{instance}.log", settings))
         return self.targets[instance]
 
+    def serve_and_count(self, **settings: str) -> FfServer:
+        self.counting.append(self.serve(**settings))
+        return self.counting[-1]
+
     def complete_runs(self) -> None:
         for server in self.targets.values():
             submit(server)
@@ -288,7 +292,7 @@ def missing_worker(incident: Incident) -> None:
 
 def expiring_runs(incident: Incident) -> None:
     """Other runs of the task start, and no run waits long enough for the other alerts."""
-    server = incident.serve(FF_TEST_CLOCK="1")
+    server = incident.serve_and_count(FF_TEST_CLOCK="1")
 
     def expire_run(minutes_after: int, firing: str = "") -> None:
         assert server.ask("POST", "/v1/runs", '{"task": "mail", "queue": "mail", "expires": "10m"}')[0] < 300
@@ -309,7 +313,7 @@ def expiring_runs(incident: Incident) -> None:
 
 def failing_task(incident: Incident) -> None:
     """Only the last attempt of a run counts."""
-    server = incident.serve(FF_TEST_CLOCK="1")
+    server = incident.serve_and_count(FF_TEST_CLOCK="1")
 
     def fail_attempts(count: int) -> None:
         submit(server, policy={"retry_policy": {"max_retries": 3}})
@@ -327,7 +331,7 @@ def failing_task(incident: Incident) -> None:
 
 def provider_outage(incident: Incident) -> None:
     """Runs with hours of retries don't fail, so the retries must raise the alarm."""
-    server = incident.serve()
+    server = incident.serve_and_count()
 
     def fail_step() -> None:
         submit(server, policy={"retry_policy": {"max_retries": 30}})
@@ -341,7 +345,7 @@ def provider_outage(incident: Incident) -> None:
 
 
 def crashing_task(incident: Incident) -> None:
-    server = incident.serve(FF_TEST_CLOCK="1")
+    server = incident.serve_and_count(FF_TEST_CLOCK="1")
 
     def lose_workers(count: int) -> None:
         before = total(scrape(server), LOST_WORKERS)
@@ -349,7 +353,7 @@ def crashing_task(incident: Incident) -> None:
         for _ in range(count):
             claim(server, lease_ms=1000)
             advance(server, 10)
-        assert total(scrape(server), LOST_WORKERS) == before + count
+        await_gauge(server, LOST_WORKERS, lambda lost: lost == before + count)
 
     incident.phase(2, incident.complete_runs)
     lose_workers(1)

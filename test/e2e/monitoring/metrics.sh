@@ -27,6 +27,7 @@ post complete '{"handle":"none"}'
 budget=11111111-1111-4111-8111-111111111111
 expect 0 budget create $budget --limit tokens=1
 post report_usage_admin "{\"budget_id\":\"$budget\",\"deltas\":[{\"dimension\":\"tokens\",\"amount\":9}],\"dedup_key\":\"a\"}"
+expect 0 stats # stores the latest outcomes
 curl -sS "$url/metrics" >told || fail 'no metrics'
 
 labels='namespace="acme",kind="say \"hi\"",lane="mail"'

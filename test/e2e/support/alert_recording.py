@@ -66,10 +66,14 @@ def labels_of(alert: str) -> str:
 
 
 class Recording:
-    """`targets` has the servers that Prometheus scrapes, by instance."""
+    """`targets` has the servers that Prometheus scrapes, by instance.
+
+    The servers in `counting` store their outcomes before each scrape, as they do within any real minute.
+    """
 
     def __init__(self, scrape_interval_s: int) -> None:
         self.targets: dict[str, FfServer] = {}
+        self.counting: list[FfServer] = []
         self.fired: set[str] = set()
         self._interval_s = scrape_interval_s
         self._length = 0
@@ -114,13 +118,18 @@ class Recording:
 
     def _measure(self, activity: Callable[[], object], may_be_slow: bool) -> tuple[dict[str, Scrape], ...] | None:
         """Returns None if an overloaded machine delayed a call, because repeating that would be an incident."""
-        before = {instance: scrape(server) for instance, server in self.targets.items()}
+        before = self._scrape_targets()
         activity()
         for server in self.targets.values():
             await_sweep(server)
-        after = {instance: scrape(server) for instance, server in self.targets.items()}
+        after = self._scrape_targets()
         was_slow = any(count_slow_calls(after[instance]) > count_slow_calls(before[instance]) for instance in after)
         return None if was_slow and not may_be_slow else (before, after)
+
+    def _scrape_targets(self) -> dict[str, Scrape]:
+        for server in self.counting:
+            server.call("read_stats")
+        return {instance: scrape(server) for instance, server in self.targets.items()}
 
     def _expect(self, query: str, alerts: list[str]) -> None:
         samples = [{"labels": labels_of(alert), "value": alerts.count(alert)} for alert in set(alerts)]
