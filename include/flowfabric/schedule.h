@@ -293,6 +293,24 @@ struct ff_read_config_result {
 FF_OPERATION(read_config, .summary = "Returns the settings of the deployment and of this engine",
              .class = "read", .runs_in = "engine", .scopes = "read", .route = "home");
 
+/* Saves a setting for every process on the store. A process's own variable can only raise a saved value, so use this
+ * to lower one. A shorter retention also deletes the runs that have already finished.
+ * Errors: invalid_input (name, value). */
+struct ff_set_config_args {
+  uint32_t size;
+  struct ff_str name;  /* FF_RETENTION_MS, FF_OUTBOX_RETENTION_MS, FF_AUDIT_RETENTION_MS, FF_AUDIT,
+                          FF_LEASE_RENEWED_EVENTS or FF_AUTO_RECLAIM_DELAY_MS */
+  struct ff_str value; /* a value of that variable, or "default" to delete the saved value */
+  bool only_raise;     /* keep a saved value that is larger, as a starting process does */
+};
+struct ff_set_config_result {
+  struct ff_memory *memory;
+  struct ff_str value; /* the saved value after the call, or "default" */
+};
+FF_OPERATION(set_config, .summary = "Changes a setting of the whole store, such as a retention",
+             .class = "composite", .runs_in = "engine", .scopes = "admin", .audit = "always",
+             .required = "name value", .route = "home");
+
 struct ff_scanner {
   struct ff_str name FF_ALWAYS;
   uint64_t interval_ms; /* of the fallback sweep; due work does not wait for it. 0 = does not run here (CF-40) */

@@ -153,32 +153,36 @@ enum ff_rc ping_run(struct engine *e, const void *args, void *result, struct ff_
   return a->commits ? look_at_commits(e, error) : FF_OK;
 }
 
+static struct ff_pair setting_pair(enum store_setting setting, int64_t value, struct arena *arena) {
+  return (struct ff_pair){ff_text(store_setting_infos[setting].row),
+                          store_setting_format(setting, value, arena)};
+}
+
 enum ff_rc read_config_run(struct engine *e, const void *args, void *result,
                            struct ff_error *error) {
   (void)args, (void)error;
   struct arena arena;
   arena_init(&arena);
   struct ff_str unhealthy = shards_describe_unhealthy(e, &arena);
-  bool off = e->config.auto_reclaim_delay_ms == INT64_MAX;
+  const struct op_config *c = &e->config;
   const struct ff_pair pairs[] = {
-      {TEXT_LIT("auto_reclaim_delay_ms"),
-       off ? TEXT_LIT("off") : number(&arena, (uint64_t)e->config.auto_reclaim_delay_ms)},
+      setting_pair(SETTING_AUDITS_SUBMISSIONS, c->audits_submissions, &arena),
+      setting_pair(SETTING_AUDIT_RETENTION, c->audit_is_off ? 0 : c->audit_retention_ms, &arena),
+      setting_pair(SETTING_RECLAIM_DELAY, c->auto_reclaim_delay_ms, &arena),
       {TEXT_LIT("backend"), ff_text(ff_word(FF_WORD_backend, (int)e->config.backend))},
       {TEXT_LIT("cascade_steps"), number(&arena, e->config.cascade_steps)},
       {TEXT_LIT("durability"), ff_text(e->store->traits.durability)},
-      {TEXT_LIT("event_retention_ms"),
-       number(&arena, (uint64_t)e->options.open.event_retention_ms)},
+      setting_pair(SETTING_EVENT_RETENTION, c->event_retention_ms, &arena),
       {TEXT_LIT("failed_retention_ms"),
        number(&arena, (uint64_t)config_failed_retention_ms(&e->config))},
       {TEXT_LIT("lanes"), ff_text(getenv("FF_LANES"))}, /* those it registers */
-      {TEXT_LIT("lease_renewed_events"),
-       e->config.lease_renewed_events ? TEXT_LIT("on") : TEXT_LIT("off")},
+      setting_pair(SETTING_RENEWAL_EVENTS, c->lease_renewed_events, &arena),
       {TEXT_LIT("max_payload_bytes"), number(&arena, e->config.max_input_payload_bytes)},
       {TEXT_LIT("max_stream_ops"), number(&arena, e->options.open.max_stream_ops)},
       {TEXT_LIT("num_budget_partitions"), number(&arena, e->config.budget_partitions)},
       {TEXT_LIT("num_flow_partitions"), number(&arena, e->config.flow_partitions)},
       {TEXT_LIT("num_quota_partitions"), number(&arena, e->config.quota_partitions)},
-      {TEXT_LIT("retention_ms"), number(&arena, (uint64_t)e->config.retention_ms)},
+      setting_pair(SETTING_RETENTION, c->retention_ms, &arena),
       {TEXT_LIT("schema_generation"),
        number(&arena, (uint64_t)e->store->traits.schema_generation)},
       {TEXT_LIT("schema_newest"),

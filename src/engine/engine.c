@@ -11,7 +11,6 @@
 #include "engine/boot.h"
 #include "engine/common/clock.h"
 #include "engine/common/log.h"
-#include "engine/executor/audit.h"
 #include "engine/executor/claim_history.h"
 #include "engine/executor/entry.h"
 #include "engine/executor/executor.h"
@@ -19,6 +18,7 @@
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
 #include "engine/executor/service_calls.h"
+#include "engine/executor/settings.h"
 #include "engine/executor/state.h"
 #include "engine/executor/stats.h"
 #include "engine/executor/test_clock.h"
@@ -94,41 +94,10 @@ static enum ff_rc environment_number(const char *name, int64_t min, int64_t max,
   return FF_OK;
 }
 
-static enum ff_rc reclaim_delay(const struct ff_open_options *o, int64_t *delay,
-                                struct ff_error *error) {
-  const char *text = getenv("FF_AUTO_RECLAIM_DELAY_MS");
-  *delay = 5000;
-  if (o->auto_reclaim_delay_ms == -1) {
-    *delay = INT64_MAX;
-  } else if (o->auto_reclaim_delay_ms < 0) {
-    return error_field(error, FF_CODE_config, "auto_reclaim_delay_ms",
-                       "must be a delay in milliseconds, 0 for the default or -1 to disable "
-                       "auto-reclaim, got %lld", (long long)o->auto_reclaim_delay_ms);
-  } else if (o->auto_reclaim_delay_ms > 0) {
-    *delay = o->auto_reclaim_delay_ms == 1 ? 0 : o->auto_reclaim_delay_ms;
-  } else if (text && strcmp(text, "off") == 0) {
-    *delay = INT64_MAX;
-  } else {
-    return environment_number("FF_AUTO_RECLAIM_DELAY_MS", 0, INT64_MAX / 2, delay, error);
-  }
-  return FF_OK;
-}
-
-static enum ff_rc renewed_events(bool *on, struct ff_error *error) {
-  const char *text = getenv("FF_LEASE_RENEWED_EVENTS");
-  *on = true;
-  if (!text || !*text || strcmp(text, "on") == 0) return FF_OK;
-  if (strcmp(text, "off") != 0)
-    return error_field(error, FF_CODE_config, "FF_LEASE_RENEWED_EVENTS",
-                       "must be on or off, got \"%.64s\"", text);
-  *on = false;
-  return FF_OK;
-}
-
 /* A partition count stays 0 when nobody asks for one. */
 static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
   struct ff_open_options *o = &e->options.open;
-  int64_t partitions = o->flow_partitions, events = 86400000, ended = 0;
+  int64_t partitions = o->flow_partitions;
   if (!o->flow_partitions)
     TRY(environment_number(partition_counts[0].variable, 1, 65535, &partitions, error));
   if (partitions > 65535)
@@ -137,17 +106,10 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
   int64_t counts[ARRAY_LEN(partition_counts)] = {partitions};
   for (size_t i = 1; i < ARRAY_LEN(partition_counts); i++)
     TRY(environment_number(partition_counts[i].variable, 1, 65535, &counts[i], error));
-  TRY(environment_number("FF_OUTBOX_RETENTION_MS", 0, INT64_MAX / 2, &events, error));
-  TRY(environment_number("FF_RETENTION_MS", 1, INT64_MAX / 2, &ended, error));
   if (o->inbox_limit == 0) o->inbox_limit = 65536;
   if (o->batch_limit == 0) o->batch_limit = 1024;
   if (o->async_limit == 0) o->async_limit = 65536;
   if (o->async_bytes_limit == 0) o->async_bytes_limit = 256u << 20;
-  if (o->event_retention_ms == 0) o->event_retention_ms = events;
-  if (o->event_retention_ms < 0)
-    return error_field(error, FF_CODE_config, "event_retention_ms", "must not be negative");
-  if (o->retention_ms < 0)
-    return error_field(error, FF_CODE_config, "retention_ms", "must not be negative");
   e->config = (struct op_config){.backend = e->store->traits.backend,
                                  .rivals = e->store->traits.shared ||
                                            e->store->traits.writers > 1,
@@ -158,16 +120,7 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                                  .shard_index = e->config.shard_index,
                                  .inline_bytes = 256,
                                  .raised_format = &e->store->traits.raised_format,
-                                 .ordinary_rows = e->store->traits.ordinary_rows,
-                                 .retention_ms = o->retention_ms ? o->retention_ms : ended};
-  /* Programs such as `ff run` set the option to extend the defaults. That must not delete the runs
-   * of a server with a still longer retention. */
-  scan_retention_enable(
-      e, o->retention_ms ? o->retention_ms < FAILED_RETENTION_DEFAULT_MS : ended > 0);
-  if (!e->config.retention_ms) {
-    e->config.retention_ms = RETENTION_DEFAULT_MS;
-    e->config.failed_retention_ms = FAILED_RETENTION_DEFAULT_MS;
-  }
+                                 .ordinary_rows = e->store->traits.ordinary_rows};
   e->config.max_input_payload_bytes = o->max_payload_bytes ? o->max_payload_bytes : 16u << 20;
   e->config.max_result_payload_bytes = e->config.max_input_payload_bytes;
   if (o->cascade_steps == 0) o->cascade_steps = 256;
@@ -176,10 +129,8 @@ static enum ff_rc config_make(struct engine *e, struct ff_error *error) {
                        o->cascade_steps);
   e->config.cascade_steps = o->cascade_steps;
   TRY(gate_configure(e, error));
-  TRY(audit_configure(&e->config, error));
   TRY(intervals_read(e, error));
-  TRY(reclaim_delay(o, &e->config.auto_reclaim_delay_ms, error));
-  return renewed_events(&e->config.lease_renewed_events, error);
+  return settings_configure(e, error);
 }
 
 static enum ff_rc stored_partitions(struct engine *e, struct arena *arena, const char *setting,
@@ -372,6 +323,7 @@ enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
 void member_start_scanners(struct engine *member) {
   member->due->scanners_started = true;
   schedule_first_scans(member);
+  settings_follow_soon(member);
   duties_wake(member);
   if (executor_of(member)->owner)
     executor_of(member)->owner->scanners_started(executor_of(member)->shard);

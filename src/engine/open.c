@@ -17,6 +17,7 @@
 #include "engine/composite/tasks.h"
 #include "engine/doctor/doctor.h"
 #include "engine/engine.h"
+#include "engine/executor/settings.h"
 #include "engine/executor/stats.h"
 #include "engine/migrate/migrate.h"
 #include "engine/migrate/raise.h"
@@ -61,6 +62,7 @@ static const struct composite composites[OP_CALL_COUNT] = {
     [OP_capabilities] = {.direct = capabilities_run},
     [OP_prepare] = {.direct = prepare_run},
     [OP_read_config] = {.direct = read_config_run},
+    [OP_set_config] = {.direct = set_config_run},
     [OP_list_scanners] = {.direct = list_scanners_run},
     [OP_run_scanner] = {.direct = run_scanner_run},
     [OP_ping] = {.direct = ping_run},
@@ -92,6 +94,7 @@ static enum ff_rc boot_engine(struct engine *e, struct ff_str url, struct ff_err
   if (e->is_writable) TRY(shards_create_layout(e, error));
   TRY(engine_check_deployment(e, error));
   TRY(shards_read_layout(e, error));
+  TRY(settings_open(e, error));
   return engine_seed(e, error);
 }
 

@@ -292,6 +292,7 @@ static bool exempt(enum op_id op) {
          op == OP_engine_stats || op == OP_list_scanners || op == OP_doctor ||
          op == OP_search || op == OP_read_stats || /* stats.ff compares it on every store */
          op == OP_retry_now || /* a backoff is rarely hit; operating.ff compares it */
+         op == OP_set_config || /* the model has fixed settings; set_config.ff compares it */
          op == OP_promote_blocked_to_eligible;
 }
 

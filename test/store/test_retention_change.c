@@ -1,5 +1,5 @@
 /*
- * Engines with different retention settings take turns on one store.
+ * Engines with different retention settings share one store.
  */
 #include "engine/common/due.h"
 #include "test/lib/engine_calls.h"
@@ -67,35 +67,64 @@ static bool is_stored_later(struct engine *e, const struct ff_id *id) {
   return is_stored(e, id);
 }
 
-static void only_an_explicit_setting_shortens_retention(void **state) {
+static void set_retention(struct engine *e, const char *value) {
+  struct ff_set_config_args args = {sizeof args, TEXT_LIT("FF_RETENTION_MS"), ff_text(value),
+                                    false};
+  struct ff_set_config_result result;
+  must_call(e, OP_set_config, &args, &result);
+  ff_clear(&result);
+}
+
+static void only_set_config_shortens_retention(void **state) {
   struct engine *e = open_with(90 * DAY_MS);
   (void)state;
   submit_unfinished(e);
   struct ff_id old = finish_run(e, NULL), own = finish_run(e, OWN_RETENTION);
+  engine_close(e);
   now += 40 * DAY_MS;
+  e = open_with(0);
   struct ff_id recent = finish_run(e, NULL);
   engine_close(e);
   now += 2 * DAY_MS;
-  assert_survives(&old, 0);
-  assert_survives(&old, 30 * DAY_MS); /* as `ff run` opens a store */
-
-  setenv("FF_RETENTION_MS", "2592000000", 1); /* 30 days */
-  e = open_with(0);
-  assert_int_equal(trim(e), 1);
-  assert_false(is_stored(e, &old));
-  engine_close(e);
-  unsetenv("FF_RETENTION_MS");
-  now += 40 * DAY_MS;
   assert_survives(&recent, 0);
+  assert_survives(&old, DAY_MS);
+  setenv("FF_RETENTION_MS", "1000", 1);
+  assert_survives(&old, 0);
+  unsetenv("FF_RETENTION_MS");
 
-  e = open_with(DAY_MS);
+  e = open_with(0);
+  set_retention(e, "2592000000"); /* 30 days */
+  (void)trim(e);
+  assert_false(is_stored(e, &old));
+  assert_true(is_stored(e, &recent));
+  set_retention(e, "86400000");
   AWAIT(!is_stored_later(e, &recent))
   assert_true(is_stored(e, &own));
+  set_retention(e, "default");
   engine_close(e);
 }
 
+static void a_process_without_scanners_saves_only_a_longer_retention(void **state) {
+  struct engine_options options = options_with_clock(&now);
+  (void)state;
+  options.open.no_scanners = true;
+  options.open.retention_ms = 1000;
+  struct engine *e = must_open(url, &options);
+  struct ff_id id = finish_run(e, NULL);
+  engine_close(e);
+  now += DAY_MS / 2;
+  assert_survives(&id, 0);
+
+  options.open.retention_ms = 30 * DAY_MS;
+  engine_close(must_open(url, &options));
+  now += 20 * DAY_MS;
+  assert_survives(&id, 0);
+}
+
 int main(void) {
-  const struct CMUnitTest tests[] = {cmocka_unit_test(only_an_explicit_setting_shortens_retention)};
+  const struct CMUnitTest tests[] = {
+      cmocka_unit_test(only_set_config_shortens_retention),
+      cmocka_unit_test(a_process_without_scanners_saves_only_a_longer_retention)};
   int status = 0;
   for (size_t i = 1; i < TEST_STORES; i++) { /* a memory store doesn't outlive its engine */
     if (!test_store_available(i, &status)) continue;

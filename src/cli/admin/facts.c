@@ -66,7 +66,9 @@ const struct cli_verb cli_verb_config = {
     .usage = "config",
     .examples = "ff config\nff config -o json | jq -r .config.retention_ms",
     .notes = "For a server, shows that server's settings. For a SQLite file, shows the\n"
-             "settings that a program started in this environment would use.",
+             "settings that a program started in this environment would use.\n\n"
+             "Retentions are saved in the store. To shorten one, run a command such as\n"
+             "`ff call set_config name=FF_RETENTION_MS value=3600000`.",
     .run = run_config,
 };
 

@@ -21,6 +21,7 @@
 #include "engine/common/clock.h"
 #include "engine/composite/cancel_flow.h"
 #include "engine/executor/read.h"
+#include "engine/executor/settings.h"
 #include "engine/executor/state.h"
 #include "engine/executor/stats.h"
 #include "engine/executor/lanes.h"
@@ -216,6 +217,7 @@ static const struct duty {
   bool (*run)(struct engine *, int64_t now); /* returns whether it made progress */
   unsigned when;
 } duties[] = {
+    {settings_left_ms, settings_follow, REAL},
     {lanes_left_ms, run_lanes, REAL},
     {local_workers_left_ms, local_workers_check, REAL},
     {dates_left, run_dates, LOOKS | BY_HAND},

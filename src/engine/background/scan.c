@@ -18,6 +18,7 @@
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
 #include "engine/executor/service_calls.h"
+#include "engine/executor/settings.h"
 #include "engine/executor/state.h"
 #include "engine/unreadable.h"
 #include "store/calls.h"
@@ -231,6 +232,12 @@ static void update_purge_rest(struct engine *e, struct look *look, bool is_last_
   }
 }
 
+static bool has_purge(const struct list_due_result *due) {
+  for (uint32_t i = 0; i < due->count; i++)
+    if (due->items[i].kind == DUE_PURGE) return true;
+  return false;
+}
+
 /* One page of what is due; answers how much it was, with what is left to others. */
 static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors) {
   struct arena arena;
@@ -244,6 +251,8 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
   struct list_due_result due;
   arena_init(&arena);
   enum ff_rc rc = read_step(e, OP_list_due, &args, &due, &arena, &error);
+  /* Another process may have extended the retention. Each purge checks its run again. */
+  if (rc == FF_OK && has_purge(&due)) rc = settings_refresh(e, &error);
   uint32_t seen = rc == FF_OK ? due.seen : 0;
   if (rc != FF_OK) {
     ++*errors;
@@ -496,7 +505,7 @@ static void trim_log(struct store_session *writer, void *user) {
 }
 
 static uint32_t trim_events(struct engine *e, int64_t now, uint32_t *errors) {
-  struct trim trim = {.before = now - e->options.open.event_retention_ms};
+  struct trim trim = {.before = now - e->config.event_retention_ms};
   executor_run_job(e, trim_log, &trim);
   if (trim.rc != FF_OK) {
     ++*errors;
@@ -508,6 +517,14 @@ static uint32_t trim_events(struct engine *e, int64_t now, uint32_t *errors) {
 uint32_t scan_sweep(struct engine *e, uint32_t scanners, int64_t now, uint32_t *errors) {
   int64_t began_us = clock_monotonic_us();
   uint32_t all = 0;
+  uint32_t deleting = scanners & (SCANNER_BIT(SCANNER_OUTBOX) | SCANNER_BIT(SCANNER_PURGE));
+  struct ff_error error;
+  if (deleting && settings_refresh(e, &error) != FF_OK) { /* the retentions are unknown */
+    ++*errors;
+    scan_log_failure(e, SCANNER_PURGE, &error);
+    count_scanned(e, SCANNER_PURGE, 0, 1);
+    scanners &= ~deleting;
+  }
   if (scanners & SCANNER_BIT(SCANNER_OUTBOX)) {
     uint32_t failed = 0;
     all = trim_events(e, now, &failed);

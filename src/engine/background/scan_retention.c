@@ -12,6 +12,7 @@
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
 #include "engine/executor/service_calls.h"
+#include "engine/executor/settings.h"
 #include "engine/executor/state.h"
 
 enum {
@@ -32,7 +33,6 @@ struct retention_pass {
 };
 
 struct retention_scan {
-  bool is_enabled;
   int64_t due_at; /* store time */
   struct retention_pass pass;
 };
@@ -123,7 +123,8 @@ static bool purge_page(struct engine *e, struct retention_pass *pass, int64_t no
   call_reserve(&call, 2 * rows + 1);
   for (uint32_t i = 0; i < loads.scan_count && rc == FF_OK; i++)
     more |= visit_range(e, pass, &loads.scans[i], now, &call);
-  if (call.request_count) rc = internal_run(e, &call, &error);
+  if (call.request_count) rc = settings_refresh(e, &error);
+  if (call.request_count && rc == FF_OK) rc = internal_run(e, &call, &error);
   uint32_t failed = rc != FF_OK;
   for (uint32_t i = 1; i < call.request_count && rc == FF_OK; i += 2) {
     if (call.requests[i].rc == FF_OK) done++;
@@ -137,9 +138,8 @@ static bool purge_page(struct engine *e, struct retention_pass *pass, int64_t no
   return more;
 }
 
-void scan_retention_enable(struct engine *e, bool is_enabled) {
-  modules_of(e)->retention_scan->is_enabled = is_enabled;
-}
+/* The default never shortens the retention under which a run has finished. */
+static bool is_enabled(const struct engine *e) { return !e->config.failed_retention_ms; }
 
 void scan_retention_start(struct engine *e) {
   modules_of(e)->retention_scan->due_at = store_now(e) + POLL_MS; /* short-lived programs skip it */
@@ -147,7 +147,7 @@ void scan_retention_start(struct engine *e) {
 
 int64_t scan_retention_left_ms(const struct engine *e, int64_t now) {
   const struct retention_scan *scan = modules_of(e)->retention_scan;
-  bool runs = scan->is_enabled && engine_scans(e, SCANNER_PURGE) && !e->gate.closing;
+  bool runs = is_enabled(e) && engine_scans(e, SCANNER_PURGE) && !e->gate.closing;
   return runs ? scan->due_at - now : INT64_MAX;
 }
 
@@ -166,7 +166,6 @@ bool scan_retention_page(struct engine *e, int64_t now) {
 uint32_t scan_retention(struct engine *e, int64_t now, uint32_t *errors) {
   struct retention_pass pass = {.rows = 0};
   uint32_t processed = 0;
-  while (modules_of(e)->retention_scan->is_enabled && purge_page(e, &pass, now, &processed, errors))
-    service_give_way(e);
+  while (is_enabled(e) && purge_page(e, &pass, now, &processed, errors)) service_give_way(e);
   return processed;
 }

@@ -9,7 +9,6 @@
 struct engine;
 
 /* Call these before the engine's threads start. */
-void scan_retention_enable(struct engine *, bool is_enabled);
 void scan_retention_start(struct engine *);
 /* The duty: one page at a time. */
 int64_t scan_retention_left_ms(const struct engine *, int64_t now);

@@ -10,6 +10,7 @@
 #include "engine/common/clock.h"
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
+#include "engine/executor/settings.h"
 
 /* Other writes wait for each commit. A large trim commits continuously, so its commits are much smaller than the
  * usual budget of background work. */
@@ -88,6 +89,7 @@ enum ff_rc trim_retention_run(struct engine *e, const void *args, void *result,
   struct arena cursors;
   TRY(engine_check_writable(e, error));
   TRY(trim_arguments(e, args, &t, error));
+  TRY(settings_refresh(e, error));
   struct ff_query_executions_args q = {
       .size = sizeof q,
       .namespace_ = t.args->namespace_,

@@ -20,6 +20,7 @@
 #include "engine/executor/owner.h"
 #include "engine/executor/read.h"
 #include "engine/executor/service_calls.h"
+#include "engine/executor/settings.h"
 #include "flowfabric/limit.h"
 #include "flowfabric/publish.h"
 #include "flowfabric/signal.h"
@@ -164,6 +165,14 @@ static enum ff_rc check_secrets(struct doctor *d, struct ff_error *error) {
     SAY(d, ok, "waitpoint tokens are signed with key " TEXT_FMT "; older keys still accepted: %zu",
         TEXT_ARG(kids.current_kid), kids.verifying.count);
   else SAY(d, fail, "no signing key exists, so waitpoint tokens cannot be created or verified");
+  return FF_OK;
+}
+
+static enum ff_rc check_settings(struct doctor *d, struct ff_error *error) {
+  TRY(settings_refresh(d->e, error));
+  struct ff_str saved = settings_describe(d->e, d->arena);
+  if (saved.len) SAY(d, ok, "saved for every process: " TEXT_FMT, TEXT_ARG(saved));
+  else SAY(d, ok, "the store has the default retentions");
   return FF_OK;
 }
 
@@ -453,7 +462,7 @@ static const struct check {
               {"submissions", check_submissions},
               {"zones", check_zones},       {"tasks", check_tasks},
               {"events", check_events},     {"stuck", check_stuck},
-              {"shards", check_shards}};
+              {"settings", check_settings}, {"shards", check_shards}};
 
 /* Returns false if the check could not be made. */
 static bool run_check(struct doctor *d, const struct check *check) {

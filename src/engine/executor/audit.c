@@ -6,26 +6,8 @@
 #include "engine/executor/state.h"
 #include "op/audit/audit.h"
 
-#include <stdlib.h>
-
 /* The action of the composite that this thread is running, until a commit has stored it. */
 static _Thread_local struct audit_action *unrecorded;
-
-enum ff_rc audit_configure(struct op_config *config, struct ff_error *error) {
-  struct ff_str mode = ff_text(getenv("FF_AUDIT"));
-  struct ff_str retention = ff_text(getenv("FF_AUDIT_RETENTION_MS"));
-  config->audits_submissions = text_equal_c(mode, "all");
-  if (mode.len && !config->audits_submissions && !text_equal_c(mode, "changes"))
-    return error_field(error, FF_CODE_config, "FF_AUDIT", "must be changes or all, got \"%.64s\"",
-                       mode.ptr);
-  if (!retention.len) return FF_OK;
-  if (!parse_i64(retention, &config->audit_retention_ms) || config->audit_retention_ms < 0)
-    return error_field(error, FF_CODE_config, "FF_AUDIT_RETENTION_MS",
-                       "must be a number of milliseconds, or 0 to store no entries, got \"%.64s\"",
-                       retention.ptr);
-  config->audit_is_off = config->audit_retention_ms == 0;
-  return FF_OK;
-}
 
 static void mark_request(struct call *call, struct request *request, enum op_id op,
                          const void *args) {
@@ -80,10 +62,8 @@ void audit_end_internal(const struct call *call) {
 }
 
 void audit_request_deletions(struct engine *e, struct call *call, const void *listed) {
-  static const struct save_audit_retention_args save = {sizeof save};
   const struct list_expired_audit_result *expired = listed;
-  call_reserve(call, expired->count + 1);
-  if (expired->retention_changed) call_request(e, call, OP_save_audit_retention, &save);
+  call_reserve(call, expired->count);
   for (uint32_t i = 0; i < expired->count; i++) {
     struct drop_audit_entry_args *drop = ARENA_NEW(&call->arena, struct drop_audit_entry_args);
     drop->entry = expired->items[i];

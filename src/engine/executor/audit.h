@@ -7,9 +7,6 @@
 
 #include "engine/executor/call.h"
 
-/* Reads FF_AUDIT and FF_AUDIT_RETENTION_MS. */
-enum ff_rc audit_configure(struct op_config *, struct ff_error *) MUST_USE;
-
 /* For a public call whose requests have been built. */
 void audit_mark_requests(const struct engine *, struct call *);
 

@@ -11,6 +11,7 @@
 
 #define ENGINE_MODULES(X) \
   X(lanes) \
+  X(settings) \
   X(pending_stats) \
   X(local_workers) \
   X(own_cancels) \

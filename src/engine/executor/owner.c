@@ -12,6 +12,15 @@ struct engine *engine_member(const struct engine *e, uint32_t index) {
                          : (struct engine *)(uintptr_t)e;
 }
 
+struct engine *engine_home(const struct engine *e) {
+  return e->viewed_home ? e->viewed_home : engine_member(e, e->config.shard_count);
+}
+
+bool engine_is_readable(const struct engine *e) {
+  struct executor *executor = executor_of(e);
+  return !executor->owner || executor->owner->is_readable(executor->shard);
+}
+
 struct engine *view_member(const struct engine *e, uint32_t index) {
   const struct engine *home = e->viewed_home;
   return home && index <= home->config.shard_count ? engine_member(home, index) : NULL;

@@ -32,6 +32,8 @@ struct engine_owner {
    * the test clock's locks held. */
   bool (*is_busy)(struct shard *);
   bool (*has_waiting_claim)(struct shard *, uint64_t worker);
+  /* Whether this member can be read. Any thread. */
+  bool (*is_readable)(const struct shard *);
   /* Whether a member can't be read. Any thread of the view calls it with home's handle. */
   bool (*is_partial)(struct shard *);
   /* read_step on the view, without such members. It is called like is_partial, and blocks. */
@@ -48,6 +50,10 @@ struct engine_owner {
 
 /* A member of the engine's store. An engine without an owner is its own only member. */
 struct engine *engine_member(const struct engine *, uint32_t index);
+/* Home for a member or a view, and otherwise the engine itself. */
+struct engine *engine_home(const struct engine *);
+/* False only for a member that is known to be down. */
+bool engine_is_readable(const struct engine *);
 /* The members that a view reads. NULL after the last, and for any other engine. */
 struct engine *view_member(const struct engine *, uint32_t index);
 /* Whether the engine is a view with a member that can't be read. */

@@ -47,6 +47,7 @@ static const struct engine_owner owner = {
     .limits_due = permits_wake,
     .is_busy = shards_are_busy,
     .has_waiting_claim = shards_have_waiting_claim,
+    .is_readable = shard_is_readable,
     .is_partial = has_unreadable_member,
     .read_available = view_read_readable,
     .hinted = forward_hint,

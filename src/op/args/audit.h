@@ -4,6 +4,7 @@
 #ifndef OP_ARGS_AUDIT_H
 #define OP_ARGS_AUDIT_H
 
+#include "op/args/settings.h"
 #include "record/record.h"
 
 struct list_expired_audit_args {
@@ -14,20 +15,12 @@ struct list_expired_audit_result {
   struct ff_memory *memory;
   const struct audit_entry *const *items; /* tx arena */
   uint32_t count;
-  bool retention_changed; /* this engine's setting differs from the stored retention */
 };
 
 struct drop_audit_entry_args {
   const struct audit_entry *entry;
 };
 struct drop_audit_entry_result {
-  struct ff_memory *memory;
-};
-
-struct save_audit_retention_args {
-  uint32_t size;
-};
-struct save_audit_retention_result {
   struct ff_memory *memory;
 };
 

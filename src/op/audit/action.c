@@ -103,6 +103,9 @@ void audit_describe_item(enum op_id op, const struct ff_struct *fields, const vo
     const struct ff_send_signal_args *signal = item;
     if (signal->answer) audit_add_answer(out, signal->payload);
   }
+  if (op == OP_set_config) /* a value is stored only if it is a valid number or word */
+    audit_add_detail(out, "value",
+                     copy_valid_text(((const struct ff_set_config_args *)item)->value, arena));
   if (op == OP_discard_runs) {
     size_t count = ((const struct ff_discard_runs_args *)item)->execution_ids.count;
     audit_add_detail(out, "selected", arena_printf(arena, "%zu", count));

@@ -36,13 +36,15 @@ struct op_config {
   uint32_t budget_partitions, quota_partitions;               /* 32 */
   uint64_t max_input_payload_bytes, max_result_payload_bytes; /* 16 MiB */
   uint32_t inline_bytes;         /* payloads and results up to this ride in the hot record (256) */
-  int64_t retention_ms;          /* default retention (86,400,000) */
-  int64_t failed_retention_ms;   /* of failed and expired ones; 0 = retention_ms */
-  int64_t auto_reclaim_delay_ms; /* INT64_MAX = off (5,000) */
-  bool lease_renewed_events;     /* FF_LEASE_RENEWED_EVENTS */
-  bool audits_submissions;       /* FF_AUDIT=all */
-  bool audit_is_off;             /* FF_AUDIT_RETENTION_MS=0 */
-  int64_t audit_retention_ms;    /* 0 = as saved in the store (op/audit/retention.c) */
+  /* The settings of the whole store. They can change while an engine runs (engine/executor/settings.h). */
+  _Atomic int64_t retention_ms;          /* default retention (86,400,000) */
+  _Atomic int64_t failed_retention_ms;   /* of failed and expired ones; 0 = retention_ms is configured */
+  _Atomic int64_t event_retention_ms;    /* of history entries */
+  _Atomic int64_t audit_retention_ms;
+  _Atomic int64_t auto_reclaim_delay_ms; /* INT64_MAX = off (5,000) */
+  _Atomic bool lease_renewed_events;     /* FF_LEASE_RENEWED_EVENTS */
+  _Atomic bool audits_submissions;       /* FF_AUDIT=all */
+  _Atomic bool audit_is_off;             /* FF_AUDIT_RETENTION_MS=0 */
   uint32_t cascade_steps;        /* of one transaction, 16..4,096 (256) */
   bool rivals; /* others write at the same time: who rests on a row that he has read writes it */
   const _Atomic int *raised_format; /* points to the store's trait; NULL means RECORD_FORMAT */
@@ -73,10 +75,10 @@ static inline uint16_t config_own_partition(const struct op_config *c, uint16_t 
   return (uint16_t)(own < c->flow_partitions ? own : c->shard_index);
 }
 
-#define RETENTION_DEFAULT_MS INT64_C(86400000)
-#define FAILED_RETENTION_DEFAULT_MS (14 * RETENTION_DEFAULT_MS)
+#define FAILED_RETENTION_DEFAULT_MS (14 * INT64_C(86400000))
 static inline int64_t config_failed_retention_ms(const struct op_config *c) {
-  return c->failed_retention_ms ? c->failed_retention_ms : c->retention_ms;
+  int64_t failed_ms = c->failed_retention_ms;
+  return failed_ms ? failed_ms : c->retention_ms;
 }
 
 /* The format that every engine on this store understands. Use it only for reporting. */

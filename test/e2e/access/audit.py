@@ -272,14 +272,19 @@ def retention(work: pathlib.Path) -> None:
         api.ok("ops/set_limit", {"limit": "a", "running": 1})
         assert len(sweep(api)) == 1
     with serve(work, FF_AUDIT_RETENTION_MS="1") as api:
+        assert len(sweep(api)) == 1
+        api.ok("ops/set_config", {"name": "FF_AUDIT_RETENTION_MS", "value": "1"})
         until(lambda: not sweep(api))
     with serve(work) as api:
         api.ok("ops/set_limit", {"limit": "a", "running": 2})
+        api.ok("ops/set_config", {"name": "FF_AUDIT_RETENTION_MS", "value": "2"})
         until(lambda: not sweep(api))
-    with serve(work, FF_AUDIT_RETENTION_MS="0") as api:
+    with serve(work) as api:
+        api.ok("ops/set_config", {"name": "FF_AUDIT_RETENTION_MS", "value": "0"})
+        entries = api.entries()
         api.ok("ops/set_limit", {"limit": "b", "running": 1})
         assert api.lines(subject="b")
-        assert not api.entries()
+        assert api.entries() == entries
     for name in ("FF_AUDIT", "FF_AUDIT_RETENTION_MS"):
         with mock.patch.dict(os.environ, {name: "90d"}):
             assert name in ff("--url", f"sqlite:{work}/audit.db", "audit").stderr

@@ -1,0 +1,27 @@
+/*
+ * The arguments of the internal steps for the settings of a whole store (op/store_settings.c).
+ */
+#ifndef OP_ARGS_SETTINGS_H
+#define OP_ARGS_SETTINGS_H
+
+#include "base/store_settings.h"
+
+struct read_settings_args {
+  uint32_t size;
+};
+struct read_settings_result {
+  struct ff_memory *memory;
+  int64_t values[STORE_SETTINGS]; /* SETTING_UNSET if none is saved */
+};
+
+struct save_setting_args {
+  enum store_setting setting;
+  int64_t value; /* SETTING_UNSET deletes the saved value */
+  bool only_raise;
+};
+struct save_setting_result {
+  struct ff_memory *memory;
+  int64_t value; /* that is saved now */
+};
+
+#endif
