@@ -46,6 +46,7 @@ static enum ff_rc mark_run(struct tx *tx, const void *args, const void *prep, vo
   TRY(read_execution(tx, prep, &x));
   result->reason = unmarkable(tx, x);
   result->outcome = FF_outcome_already_satisfied;
+  if (x) lease_record_grace(tx, x);
   if (text_present(result->reason)) return FF_OK;
   struct execution *marked = tx_edit_execution(tx, x);
   bool cancelled;
