@@ -3,14 +3,11 @@
 import contextlib
 import datetime
 import logging
-import os
-import sys
 import threading
-from pathlib import Path
 
 from ._client.unserved_queues import UnservedQueues
 from ._definition.registry import Tasks
-from ._embedded.location import Place, Url
+from ._embedded.joined import Joined
 from ._transport.client import Client
 from ._transport.connection import Connection
 from ._util.timestamps import parse_datetime
@@ -218,30 +215,10 @@ class TestApp(App):
 
     def _serve(self, opened: contextlib.ExitStack) -> Client:
         settings = {"FF_TEST_CLOCK": str(self._start_ms or 1), "FF_DEV_MODE": "1", "FF_RETENTION_MS": str(KEEP_MS)}
-        start_server = start_memory_server if sys.platform == "linux" else join_memory_server
-        place = start_server(opened, settings)
+        place = opened.enter_context(contextlib.closing(Joined("memory:", settings)))
         client = InlineClient(place, lambda: self._move_clock(self._now_ms())) if self._is_inline else Client(place)
         client.clock_stands = True
         client.unserved_queues = None if self._is_inline else UnservedQueues()
         client.keys = self.client.keys
         opened.callback(client.close)
         return client
-
-
-def start_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) -> Place:
-    import secrets  # imported late, so that only tests pay for it
-    import tempfile
-
-    from ._embedded.embedded import start, use
-
-    folder = Path(opened.enter_context(tempfile.TemporaryDirectory(prefix="flowfabric-")))
-    opened.callback(os.close, use(folder / "users"))  # the server ends with its last user
-    token = secrets.token_hex(32)
-    port = start("memory:", folder / "users", folder / "log", "127.0.0.1:0", {**settings, "FF_API_TOKEN": token})
-    return Url(f"http://127.0.0.1:{port}", token)
-
-
-def join_memory_server(opened: contextlib.ExitStack, settings: dict[str, str]) -> Place:
-    from ._embedded.joined import Joined
-
-    return opened.enter_context(contextlib.closing(Joined("TestApp", "memory:", settings)))

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from flowfabric import App
 from flowfabric.app import apps_with_schedules, apps_with_subscriptions
 from flowfabric.pytest_plugin import flowfabric_app as flowfabric_app  # pytest finds it in a package that is installed
 
@@ -58,3 +59,9 @@ def server_of(folder: Path) -> int:
     """The process that serves the file in this folder."""
     [found] = processes(os.environ["FLOWFABRIC_SERVER"], str(folder))
     return found
+
+
+def tcp_address(app: App) -> dict[str, str]:
+    """The URL and token of the app's embedded server, whose console also serves the API."""
+    url, _, token = app.console_url().partition("/#token=")
+    return {"url": url, "token": token}

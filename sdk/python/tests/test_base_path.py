@@ -3,17 +3,19 @@
 import asyncio
 import contextlib
 import re
+from pathlib import Path
 
 from flowfabric import App, Task
-from flowfabric.testing import start_memory_server
 from helpers import until
+from servers import FfServer, running
 from test_reading_streams import Relay
 
 
-def test_every_request_has_the_base_path() -> None:
+def test_every_request_has_the_base_path(tmp_path: Path) -> None:
     with contextlib.ExitStack() as opened:
-        url, token = start_memory_server(opened, {"FF_BASE_PATH": "/ops/ff", "FF_DEV_MODE": "1"}).terms().values()
-        relay = Relay(int(url.rpartition(":")[2]))
+        token = "secret"
+        settings = {"FF_API_TOKEN": token, "FF_SHUTDOWN_GRACE_MS": "300", "FF_BASE_PATH": "/ops/ff"}
+        relay = Relay(opened.enter_context(running(FfServer("memory:", tmp_path / "log", settings))).port)
         opened.callback(relay.cut, relay.listener)
         app = App(f"http://127.0.0.1:{relay.listener.getsockname()[1]}/ops/ff/", token=token)
         opened.callback(app.client.close)

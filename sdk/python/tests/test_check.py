@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import hashlib
 import json
-import os
 import subprocess
 import sys
 import threading
@@ -15,8 +14,8 @@ from typing import Any
 import pytest
 from flowfabric import App, AsyncTask, BadValue, CancelAsked, CheckResult, RunNotFound, StepFailed, Task, TestApp
 from flowfabric._check import checker, commands
-from flowfabric._embedded.embedded import start, use
 from helpers import until
+from servers import FfServer, running
 
 
 def check_with(test: TestApp, function: Callable[..., Any], **options: Any) -> CheckResult:
@@ -293,11 +292,10 @@ def test_the_time_limit(flowfabric_app: TestApp, monkeypatch: pytest.MonkeyPatch
 
 @pytest.fixture
 def url(tmp_path: Path) -> Iterator[str]:
-    users = use(tmp_path / "users")
     hashes = [f"{one}:{hashlib.sha256(f'token-of-{one}'.encode()).hexdigest()}" for one in ("read", "read+submit+work")]
-    settings = {"FF_API_TOKEN_HASHES": ",".join(hashes)}
-    yield f"http://127.0.0.1:{start('memory:', tmp_path / 'users', tmp_path / 'log', '127.0.0.1:0', settings)}"
-    os.close(users)
+    settings = {"FF_API_TOKEN_HASHES": ",".join(hashes), "FF_SHUTDOWN_GRACE_MS": "300"}
+    with running(FfServer("memory:", tmp_path / "log", settings)) as server:
+        yield server.origin
 
 
 NEW_CODE = """

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 from flowfabric import App, TestApp
+from servers import FfServer, running
 
 SHOP = 'from flowfabric import App\napp = App("shop.db")\napp.task(name="order")(lambda task: None)\n'
 
@@ -49,11 +50,13 @@ def test_ff_open_links_to_the_console_of_the_app(tmp_path: Path) -> None:
     assert link.decode() == f"{app.console_url()}&to=/runs/{run.id}\n"
 
 
-def test_a_server_has_its_own_console(flowfabric_app: TestApp) -> None:
-    place = flowfabric_app.client.place.terms()
+def test_a_test_app_has_a_private_console(flowfabric_app: TestApp) -> None:
     assert fetch(flowfabric_app.console_url(), "/v1/token")["required"]
-    App.stand_in = None  # only its HTTP server is needed
-    assert App(place["url"], token=place["token"]).console_url() == place["url"] + "/"
+
+
+def test_a_server_has_its_own_console(tmp_path: Path) -> None:
+    with running(FfServer("memory:", tmp_path / "log", {"FF_API_TOKEN": "t", "FF_SHUTDOWN_GRACE_MS": "0"})) as server:
+        assert App(server.origin, token="t").console_url() == f"{server.origin}/"
 
 
 def test_the_worker_command_and_ff_dev_print_the_same_url(tmp_path: Path) -> None:

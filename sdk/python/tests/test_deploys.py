@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from conftest import tcp_address
 from flowfabric import App, BadValue, Run, RunFailed, Task, TestApp, Worker
 from helpers import until
 
@@ -19,7 +20,7 @@ def test() -> Iterator[TestApp]:
 
 def deploy(test: TestApp, name: str | None = None) -> App:
     """A version of an app on the test's server. Its worker is started by hand."""
-    place = test.client.place.terms()
+    place = tcp_address(test)
     return App(place["url"], token=place["token"], name=name)
 
 

@@ -47,15 +47,7 @@ with app.worker(lease="12s"):
 """
 
 
-@pytest.mark.parametrize(
-    "setup",
-    [
-        "",
-        "sys.frozen = True",
-        "import flowfabric._embedded.embedded; flowfabric._embedded.embedded.SHELL = os.path.abspath('missing')",
-    ],
-    ids=["uwsgi", "no interpreter", "no shell"],
-)
+@pytest.mark.parametrize("setup", ["", "sys.frozen = True"], ids=["uwsgi", "no interpreter"])
 def test_sys_executable_is_not_python(start: Start, tmp_path: Path, setup: str) -> None:
     program = tmp_path / "uwsgi_python3"
     program.write_text('#!/bin/sh\ntouch "$0.started"\nexit 1\n')

@@ -4,17 +4,19 @@ import contextlib
 import json
 import re
 import threading
+from pathlib import Path
 
 from flowfabric import App, Task
-from flowfabric.testing import start_memory_server
 from helpers import until
+from servers import FfServer, running
 from test_reading_streams import Relay
 
 
-def test_finished_suspended_and_cancelled_runs_leave_the_heartbeat() -> None:
+def test_finished_suspended_and_cancelled_runs_leave_the_heartbeat(tmp_path: Path) -> None:
     with contextlib.ExitStack() as opened:
-        url, token = start_memory_server(opened, {"FF_DEV_MODE": "1"}).terms().values()
-        relay = Relay(int(url.rpartition(":")[2]))
+        token = "secret"
+        settings = {"FF_API_TOKEN": token, "FF_SHUTDOWN_GRACE_MS": "300"}
+        relay = Relay(opened.enter_context(running(FfServer("memory:", tmp_path / "log", settings))).port)
         opened.callback(relay.cut, relay.listener)
         app = App(f"http://127.0.0.1:{relay.listener.getsockname()[1]}", token=token)
         opened.callback(app.client.close)

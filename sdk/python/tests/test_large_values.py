@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from conftest import tcp_address
 from flowfabric import App, AsyncTask, FlowFabricError, StepFailed, Task, TestApp
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -22,7 +23,7 @@ def app(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[App]:
         yield App(tmp_path / "large.db")
         return
     with TestApp() as server:
-        place = server.client.place.terms()
+        place = tcp_address(server)
         App.stand_in = None  # only its HTTP server is needed
         yield App(place["url"], token=place["token"])
 

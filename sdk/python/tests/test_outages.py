@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from conftest import tcp_address
 from flowfabric import App, FlowFabricError, RunCancelled, ServerAway, Task, TestApp
 from flowfabric._transport.client import Client
 from flowfabric._transport.connection import Request, Response
@@ -25,7 +26,7 @@ def proxy() -> Iterator[Proxy]:
 @pytest.fixture
 def app(proxy: Proxy) -> Iterator[App]:
     with TestApp() as server:
-        place = server.client.place.terms()
+        place = tcp_address(server)
         App.stand_in = None  # only its HTTP server is needed
         proxy.server = int(place["url"].rpartition(":")[2])
         yield App(f"http://127.0.0.1:{proxy.port}", token=place["token"])

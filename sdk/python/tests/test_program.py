@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import shlex
+import shutil
 import signal
 import sqlite3
 import time
@@ -13,6 +14,7 @@ import pytest
 from conftest import Start, processes, server_of
 from flowfabric import App, FlowFabricError, ServerAway, Task
 from flowfabric._embedded.programs import server_command
+from flowfabric.version import VERSION
 
 README = Path(__file__).parent.parent / "README.md"
 
@@ -185,9 +187,9 @@ def test_two_processes_share_a_file(start: Start, tmp_path: Path) -> None:
 
 
 NEWER = """
-import flowfabric._embedded.upgrade
-flowfabric._embedded.upgrade.VERSION = "9.0"
+import os, pathlib
 from flowfabric import App
+os.environ["FLOWFABRIC_SERVER"] = str(pathlib.Path("ff-server").resolve())
 print(App("shop.db").find("1").result())
 """
 
@@ -197,8 +199,10 @@ def test_a_newer_package_takes_over(start: Start, tmp_path: Path) -> None:
     assert process.stdout
     assert process.stdout.readline() == "begun\n"
     before = server_of(tmp_path)
+    newer = Path(shutil.copy(os.environ["FLOWFABRIC_SERVER"], tmp_path))
+    newer.write_bytes(newer.read_bytes().replace(f"{VERSION}\0".encode(), f"9{VERSION[1:]}\0".encode()))
     assert start(NEWER).communicate()[0] == "None\n"
-    assert server_of(tmp_path) != before
+    assert processes(str(newer), "--users") not in ([], [before])
     assert process.stdout.readline() == "ended\n"
     process.terminate()
     assert process.stdout.read() == "stopped\n"
@@ -210,16 +214,13 @@ def test_what_cannot_be_opened(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     (tmp_path / "text.db").write_text("no database, but a letter to somebody\n" * 100)
     with pytest.raises(FlowFabricError, match=r"text\.db is not a SQLite database: use a different file name"):
         App(tmp_path / "text.db").find("1")
-    with pytest.raises(FlowFabricError, match=r"shop\?\.db has a question mark in its name"):
-        App(tmp_path / "shop?.db").find("1")
     with contextlib.closing(sqlite3.connect(tmp_path / "other.db")) as other:
         other.execute("CREATE TABLE customers (name)")
         other.commit()
         with pytest.raises(FlowFabricError, match=r"other\.db is a database that belongs to another program"):
             App(tmp_path / "other.db").find("1")
-    for url in ("mysql://db.example/shop", "sqlite:shop.db", "localhost:9090", "http://127.0.0.1:"):
-        with pytest.raises(FlowFabricError, match=f"{url} is not the URL of a FlowFabric server: pass a file"):
-            App(url)
+    with pytest.raises(FlowFabricError, match="is not the URL of a FlowFabric server"):
+        App("http://127.0.0.1:")
     monkeypatch.setenv("FLOWFABRIC_SERVER", str(tmp_path / "ff-server"))
     with pytest.raises(FlowFabricError, match="set FLOWFABRIC_SERVER to the path of ff-server"):
         App(tmp_path / "shop.db").find("1")
@@ -230,22 +231,20 @@ def test_a_file_that_another_program_uses(tmp_path: Path) -> None:
     app.client.patience_s = 0
     with contextlib.closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as other:
         other.execute("BEGIN EXCLUSIVE")
-        with pytest.raises(ServerAway, match=r"another program is using .*shop\.db: stop that program first"):
+        with pytest.raises(ServerAway, match=r"shop\.db is in use by another program: stop that program first"):
             app.find("1")
 
 
 @pytest.mark.parametrize(
     ("said", "told"),
     [
-        ("store_full: shop.db: commit: database or disk is full", "the disk that holds {} is full: free up disk space"),
-        ("schema_too_new: shop.db has generation 9", "{} was written by a newer version of FlowFabric: upgrade"),
-        ("invalid value for FF_LISTEN_ADDR: host:port", "{} cannot be opened because the installed ff-server is too"),
-        ("ff-server: unrecognized option --users\nusage: ff-server\nExit: 0", "the installed ff-server is too old"),
+        ('echo \'{"error":{"code":"store_full","message":"no space","advice":"","retryable":false}}\'', "no space"),
+        ("echo 'ff-server: invalid option --join' >&2", "invalid option --join: install the version"),
     ],
 )
 def test_what_ff_server_refuses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, said: str, told: str) -> None:
     server = tmp_path / "ff-server"
-    server.write_text(f"#!/bin/sh\necho '{said}' >&2\nexit 1\n")
+    server.write_text(f"#!/bin/sh\n{said}\nexit 1\n")
     server.chmod(0o755)
     monkeypatch.setenv("FLOWFABRIC_SERVER", str(server))
     app = App(tmp_path / "shop.db")
@@ -253,24 +252,22 @@ def test_what_ff_server_refuses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
     @app.task()
     def order(task: Task) -> None: ...
 
-    worker_waits = said.startswith("store_full")  # for disk space to be freed
+    worker_waits = "store_full" in said  # for disk space to be freed
     for call in (order.submit,) if worker_waits else (order.submit, app.worker().__enter__):
-        with pytest.raises(FlowFabricError, match=re.escape(told.format(tmp_path / "shop.db"))):
+        with pytest.raises(FlowFabricError, match=re.escape(told)):
             call()
 
 
-@pytest.mark.parametrize("kills", [2, 3])
-def test_a_server_that_is_killed_during_startup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kills: int) -> None:
+def test_a_launcher_that_is_killed_is_started_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     server, starts = tmp_path / "ff-server", tmp_path / "starts"
     real_server = shlex.join(server_command())
     server.write_text(
-        f'#!/bin/sh\necho >>{starts}\n[ "$(wc -l <{starts})" -gt {kills} ] || kill -9 $$\nexec {real_server} "$@"\n'
+        f'#!/bin/sh\necho >>{starts}\n[ "$(wc -l <{starts})" -gt 2 ] || kill -9 $$\nexec {real_server} "$@"\n'
     )
     server.chmod(0o755)
     monkeypatch.setenv("FLOWFABRIC_SERVER", str(server))
     app = App(tmp_path / "shop.db")
-    expected = "no run has the key" if kills == 2 else "ff-server exited without a message"
-    with pytest.raises(FlowFabricError, match=expected):
+    with pytest.raises(FlowFabricError, match="no run has the key"):
         app.find("1")
     assert starts.read_text() == "\n" * 3
 

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
+from conftest import tcp_address
 from flowfabric import App, BadValue, FlowFabricError, StreamEvent, TestApp
 from flowfabric._client.run_stream import StreamCursor
 from flowfabric._transport.connection import Connection, Request, complete
@@ -51,7 +52,7 @@ class Relay:
 
 class Writer:
     def __init__(self, server: TestApp) -> None:
-        self.url, token = server.client.place.terms().values()
+        self.url, token = tcp_address(server).values()
         self.relay = Relay(int(self.url.rpartition(":")[2]))
         App.stand_in = None  # only its HTTP server is needed
         self.app = App(f"http://127.0.0.1:{self.relay.listener.getsockname()[1]}", token=token)

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 from flowfabric import App, FlowFabricError, Task
-from flowfabric._embedded.open_errors import read_start_failure
 from flowfabric._transport import long_polls
 from flowfabric._transport.client import Client
 from flowfabric._transport.connection import Request, Response
@@ -96,4 +95,3 @@ def test_the_code_of_a_failed_start_does_not_come_from_its_message(tmp_path: Pat
         App(path).find("order-7")
     assert caught.value.code == "config"
     assert '{"open_error":' in Path(f"{path}.log").read_text()
-    assert read_start_failure("ff-server: transport: a message of an older server").is_retryable

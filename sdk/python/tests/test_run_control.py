@@ -6,6 +6,7 @@ import datetime
 from collections.abc import Iterator
 
 import pytest
+from conftest import tcp_address
 from flowfabric import App, BadValue, FlowFabricError, NonRetryable, RunFailed, StepFailed, Task, TestApp
 from helpers import until
 
@@ -62,7 +63,7 @@ def test_an_edit_keeps_the_key_and_the_signals(test: TestApp) -> None:
 
 
 def test_an_encrypted_input_stays_encrypted(test: TestApp) -> None:
-    place = test.client.place.terms()
+    place = tcp_address(test)
     app = App(place["url"], token=place["token"], encryption_keys={"k1": bytes(range(32)).hex()})
     run = app.remote("secret").submit(card="old")
     with pytest.raises(FlowFabricError, match="is encrypted"):

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from conftest import tcp_address
 from flowfabric import (
     App,
     BadValue,
@@ -40,7 +41,7 @@ def test(flowfabric_app: TestApp) -> TestApp:
 @pytest.fixture
 def proxy(test: TestApp) -> Iterator[Proxy]:
     proxy = Proxy()
-    proxy.server = int(test.client.place.terms()["url"].rpartition(":")[2])
+    proxy.server = int(tcp_address(test)["url"].rpartition(":")[2])
     yield proxy
     proxy.close()
 
@@ -49,7 +50,7 @@ def proxy(test: TestApp) -> Iterator[Proxy]:
 def client(test: TestApp, proxy: Proxy) -> App:
     """An app without a worker, behind the proxy."""
     App.stand_in = None
-    return App(f"http://127.0.0.1:{proxy.port}", token=test.client.place.terms()["token"])
+    return App(f"http://127.0.0.1:{proxy.port}", token=tcp_address(test)["token"])
 
 
 def order(task: Task, cents: int) -> str:

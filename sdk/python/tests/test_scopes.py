@@ -1,17 +1,16 @@
 """Tokens that may do only a part."""
 
 import hashlib
-import os
 from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from flowfabric import App, FlowFabricError, RunFailed, Task
-from flowfabric._embedded.embedded import start, use
 from flowfabric._transport.responses import error_of
 from flowfabric.runtime import renewer
 from flowfabric.runtime.liveness.running_steps import ENTRY_BYTES
+from servers import FfServer, running
 
 
 def token_for(scopes: str) -> str:
@@ -20,11 +19,10 @@ def token_for(scopes: str) -> str:
 
 @pytest.fixture
 def url(tmp_path: Path) -> Iterator[str]:
-    users = use(tmp_path / "users")
     hashes = [f"{one}:{hashlib.sha256(token_for(one).encode()).hexdigest()}" for one in ("work", "read+submit")]
-    settings = {"FF_API_TOKEN_HASHES": ",".join(hashes)}
-    yield f"http://127.0.0.1:{start('memory:', tmp_path / 'users', tmp_path / 'log', '127.0.0.1:0', settings)}"
-    os.close(users)
+    settings = {"FF_API_TOKEN_HASHES": ",".join(hashes), "FF_SHUTDOWN_GRACE_MS": "300"}
+    with running(FfServer("memory:", tmp_path / "log", settings)) as server:
+        yield server.origin
 
 
 @pytest.mark.parametrize("in_step", [False, True])

@@ -1,87 +1,104 @@
-//! Connects to the server of a file, and starts the server if necessary. The server exits with its last client.
-//!
-//! Every client of the file, in any language, holds a shared lock on `<file>.users` and connects to `<file>.sock`.
+//! Connects to the embedded server of a store. `ff-server --join` parses the URL, and finds or starts the server.
 
-use std::fs::{File, OpenOptions};
-use std::io::{Error, ErrorKind};
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Error, ErrorKind};
 use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use ff_core::EngineError;
 
-use crate::address::without_secrets;
 use crate::error::{invalid, transport};
 
+const PATIENCE: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(100);
+
 pub(crate) struct FileServer {
-    file: PathBuf,
-    folder: File,
-    _users: File, // its lock says that this process uses the server
+    store: OsString,
+    directory: PathBuf,
+    address: Address,
 }
 
+struct Address {
+    folder: File,
+    socket_name: OsString,
+    _users: File, // its shared lock keeps the server running
+}
+
+/// The store is busy or unreachable, perhaps only for a moment.
+struct Unavailable(String);
+
 impl FileServer {
-    /// Waits while a server without clients is shutting down.
-    pub async fn use_file(path: &Path) -> Result<Arc<Self>, EngineError> {
-        let text = path.to_string_lossy();
-        if text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/')) {
-            let advice = "serve that store with ff-server and call connect() with the server's URL";
-            return Err(invalid("file", format!("{} is a URL, not a file; {advice}", without_secrets(&text))));
-        }
-        let file = std::path::absolute(path).map_err(|e| invalid("file", e))?;
+    pub async fn use_file(store: &Path) -> Result<Arc<Self>, EngineError> {
+        let (store, directory) = (store.as_os_str().to_owned(), std::env::current_dir().map_err(transport)?);
+        let deadline = Instant::now() + PATIENCE;
         blocking(move || {
-            let file = file.canonicalize().unwrap_or(file); // the socket lies beside the file, not beside a link to it
-            let unusable = |e: Error| invalid("file", format!("cannot open {}: {e}", file.display()));
-            let folder = File::open(file.parent().unwrap_or(&file)).map_err(unusable)?;
-            let users = open(&beside(&file, ".users")).map_err(unusable)?;
-            users.lock_shared().map_err(unusable)?;
-            Ok(Arc::new(Self { file, folder, _users: users }))
+            loop {
+                match join(&store, &directory)? {
+                    Ok(address) => return Ok(Arc::new(Self { store, directory, address })),
+                    Err(_) if Instant::now() < deadline => std::thread::sleep(PAUSE),
+                    Err(Unavailable(message)) => return Err(transport(Error::other(message))),
+                }
+            }
         })
         .await
     }
 
-    /// A socket path is limited to 107 bytes. This path is short regardless of the file's directory.
+    /// A socket path is limited to 107 bytes. This path is short regardless of the socket's directory.
     pub fn socket(&self) -> PathBuf {
-        let name = beside(&self.file, ".sock");
-        Path::new("/proc/self/fd").join(self.folder.as_raw_fd().to_string()).join(name.file_name().unwrap_or_default())
+        Path::new("/proc/self/fd").join(self.address.folder.as_raw_fd().to_string()).join(&self.address.socket_name)
     }
 
-    /// Ensures that a server is running for the file. Returns false if the previous server is still shutting down.
+    /// Ensures that a server is running. Returns false if the store is unavailable for the moment.
     pub async fn start(self: &Arc<Self>) -> Result<bool, EngineError> {
         let this = self.clone();
-        blocking(move || if UnixStream::connect(this.socket()).is_ok() { Ok(true) } else { this.join() }).await
+        blocking(move || Ok(UnixStream::connect(this.socket()).is_ok() || join(&this.store, &this.directory)?.is_ok()))
+            .await
     }
+}
 
-    /// `ff-server --join` exits at once because it has no input. Our own lock keeps the server running.
-    fn join(&self) -> Result<bool, EngineError> {
-        let mut command = Command::new(find_server()?);
-        command.arg("--join").arg(&self.file).env_remove("FF_SERVER").env_remove("FF_TLS_CA");
-        let output = command.stdin(Stdio::null()).output().map_err(transport)?;
-        let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        if output.status.success() || report["error"]["code"] == "store_busy" {
-            return Ok(output.status.success());
-        }
-        let fallback = format!("ff-server did not start: {}", String::from_utf8_lossy(&output.stderr).trim());
-        Err(transport(Error::other(report["error"]["message"].as_str().map_or(fallback, str::to_owned))))
+/// The joiner exits when this function closes its input, by which time this process holds the lock itself.
+fn join(store: &OsString, directory: &Path) -> Result<Result<Address, Unavailable>, EngineError> {
+    let mut command = Command::new(find_server()?);
+    command.arg("--join").current_dir(directory).env("FF_STORE_URL", store);
+    command.env_remove("FF_SERVER").env_remove("FF_TLS_CA");
+    let mut joiner =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(transport)?;
+    let line = joiner.stdout.take().and_then(|output| BufReader::new(output).lines().next()?.ok());
+    let report: serde_json::Value = serde_json::from_str(&line.unwrap_or_default()).unwrap_or_default();
+    let address = report["socket"].as_str().map(|socket| hold(Path::new(socket)));
+    let output = joiner.wait_with_output().map_err(transport)?;
+    if let Some(warning) = report["warning"].as_str() {
+        eprintln!("flowfabric: warning: {warning}");
     }
+    if let Some(address) = address {
+        return address.map(Ok).map_err(transport);
+    }
+    let error = &report["error"];
+    let Some(message) = error["message"].as_str() else {
+        let reason = String::from_utf8_lossy(&output.stderr);
+        return Err(transport(Error::other(format!("ff-server did not start: {}", reason.trim()))));
+    };
+    let message = format!("{message}; {}", error["advice"].as_str().unwrap_or_default());
+    let message = message.trim_end_matches("; ").to_owned();
+    if error["retryable"] == true { Ok(Err(Unavailable(message))) } else { Err(invalid("file", message)) }
+}
+
+fn hold(socket: &Path) -> std::io::Result<Address> {
+    let users = File::open(socket.with_extension("users"))?;
+    users.lock_shared()?;
+    let folder = File::open(socket.parent().unwrap_or(socket))?;
+    Ok(Address { folder, socket_name: socket.file_name().unwrap_or_default().to_owned(), _users: users })
 }
 
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, EngineError> + Send + 'static,
 ) -> Result<T, EngineError> {
     tokio::task::spawn_blocking(work).await.map_err(transport)?
-}
-
-fn beside(file: &Path, ending: &str) -> PathBuf {
-    let mut name = file.as_os_str().to_owned();
-    name.push(ending);
-    name.into()
-}
-
-fn open(path: &Path) -> std::io::Result<File> {
-    use std::os::unix::fs::OpenOptionsExt;
-    OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path)
 }
 
 fn find_server() -> Result<PathBuf, EngineError> {

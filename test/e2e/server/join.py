@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import random
 import shutil
 import signal
 import socket
@@ -16,11 +15,9 @@ from typing import Any
 
 import pytest
 from flowfabric import App, FlowFabricError
-from flowfabric._embedded.database_urls import parse_database_url
 from flowfabric._transport.connection import Connection
 from flowfabric.version import VERSION
 from servers import Postgres, Valkey, running, temporary_folder
-from test_database_urls import TRANSLATIONS
 
 SERVER = os.environ["FFSERVER"]
 DEADLINE_S = 120
@@ -95,7 +92,6 @@ def error_of(store: str | Path) -> dict[str, Any]:
 def own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("TMPDIR", str(tmp_path))
-    monkeypatch.setattr("tempfile.tempdir", None)
 
 
 @pytest.fixture
@@ -126,12 +122,34 @@ def test_concurrent_joiners_share_a_server_that_stops_after_the_last(join: Calla
     wait_for_exit(pid)
 
 
-def test_joining_again_replaces_a_killed_server(join: Callable[..., Joiner]) -> None:
-    first = join("shop.db").read()
-    pid = first.server_pid()
-    os.kill(pid, signal.SIGKILL)
+def test_a_killed_server_is_replaced_and_reported_and_its_log_survives(join: Callable[..., Joiner]) -> None:
+    stopped = join("shop.db").read()
+    pid = stopped.server_pid()
+    stopped.leave()
     wait_for_exit(pid)
-    assert join("shop.db").read().server_pid() == first.server_pid() != pid
+    first = join("shop.db").read()
+    assert "warning" not in first.line
+    logs = []
+    for _ in range(2):
+        pid = first.server_pid()
+        logs.append(Path("shop.db.log").read_text())
+        os.kill(pid, signal.SIGKILL)
+        wait_for_exit(pid)
+        for joiner in join("shop.db").read(), join("shop.db").read():
+            assert joiner.server_pid() == first.server_pid() != pid
+            assert "has crashed or was killed" in joiner.line["warning"]
+            assert joiner.line["warning"].endswith(str(Path("shop.db.crash.log").resolve()))
+    assert all("listening" in log and log in Path("shop.db.crash.log").read_text() for log in logs)
+
+
+def test_python_logs_that_its_server_died(join: Callable[..., Joiner], caplog: pytest.LogCaptureFixture) -> None:
+    app = App("shop.db")
+    app.count_runs()
+    os.kill(pid := join("shop.db").read().server_pid(), signal.SIGKILL)
+    wait_for_exit(pid)
+    assert not caplog.text
+    app.count_runs()
+    assert "has crashed or was killed" in caplog.text
 
 
 def test_a_server_that_is_killed_during_startup_is_started_again(join: Callable[..., Joiner]) -> None:
@@ -159,7 +177,7 @@ def test_python_shares_the_server_of_a_file_with_a_long_path(join: Callable[...,
     app = App(path)
     with contextlib.closing(app.client.place.connect(DEADLINE_S)) as connection:
         assert peer_pid(connection) == joiner.server_pid()
-    assert "81 bytes long, and the limit is 80" in error_of("n" * 81)["message"]
+    assert "81 bytes long, and the limit is 80" in error_of("./" + "n" * 81)["message"]
 
 
 def test_a_question_mark_is_part_of_the_name(join: Callable[..., Joiner]) -> None:
@@ -215,7 +233,7 @@ def database() -> Iterator[Postgres]:
         yield server
 
 
-def test_a_connection_string_opens_its_database(database: Postgres, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_connection_string_opens_its_database(database: Postgres) -> None:
     store = f"host=127.0.0.1 port = {database.port} user=app password='a \\'&b' dbname=postgres TimeZone=UTC"
     run = App(store).remote("job").options(key="7").submit()
     assert App(database.url).find("7").id == run.id
@@ -223,11 +241,9 @@ def test_a_connection_string_opens_its_database(database: Postgres, caplog: pyte
 
     store = f"host=127.0.0.1 port={database.port} dbname=shop"
     Path(store).touch()
-    App(store)
-    joiner = Joiner(store).read()
-    assert joiner.line["warning"] in caplog.text
-    joiner.leave()
-    for name in ("host=127.0.0.1", "dbname=shop.db"):
+    with pytest.raises(FlowFabricError, match="a file has the same name"):
+        App(store).count_runs()
+    for name in (f"./{store}", "dbname=shop.db"):
         App(name).count_runs()
         assert Path(name).exists()
 
@@ -235,10 +251,10 @@ def test_a_connection_string_opens_its_database(database: Postgres, caplog: pyte
 def test_errors(tmp_path: Path) -> None:
     Path("notes.txt").write_text("not a database" * 100)
     cases = [
-        ("", "not a file name"),
+        ("", "is empty"),
         (":memory:", "not a file name"),
-        ("localhost:9090", "not a file name"),
-        ("mysql://app:hunter2@db/shop", "not a file name"),
+        ("localhost:9090", "has no scheme"),
+        ("mysql://app:hunter2@db/shop", "unknown store scheme"),
         ("user=app password=hunter2", "not a file name"),
         ("app:hunter2@db/shop", "not a file name"),
         (f"postgres://:hunter2/shop?host={tmp_path}", "URL is not valid"),
@@ -270,27 +286,14 @@ def test_python_shares_the_server_of_a_database(
         wait_for_exit(pid)
 
 
-def random_urls(count: int) -> Iterator[str]:
-    generator = random.Random(45)
-    pieces = [*"@:/?&=+, é1a", "%41", "%", "db", "[::1]", ":6543", ".supabase.co", "-pooler.x.neon.tech"]
-    pieces += ["?ssl=1", "&db=2", "&password=", "&options=", "&supa=", "?ssl_cert_reqs=None", "&ssl_keyfile="]
-    for _ in range(count):
-        rest = "".join(generator.choices(pieces, k=generator.randrange(8)))
-        yield f"{generator.choice(['postgresql+asyncpg', 'REDISS'])}://{rest}"
+def test_a_directory_that_others_can_open_is_not_used(join: Callable[..., Joiner], tmp_path: Path) -> None:
+    def private_folder() -> Path:
+        return Path(join("memory:").read().line["socket"]).parent
 
-
-def python_translation(url: str) -> str:
-    try:
-        return "\t".join(parse_database_url(url))
-    except FlowFabricError:
-        return "invalid"
-
-
-def test_urls_are_translated_as_in_python() -> None:
-    urls = [*(url.strip() for url, _ in TRANSLATIONS), *random_urls(20_000)]
-    program = Path(SERVER).parent / "test/translate_urls"
-    output = subprocess.check_output([program], input="\n".join(urls), encoding="utf-8", timeout=DEADLINE_S)
-    lines = output.splitlines()
-    assert 2000 < lines.count("invalid") < 18_000
-    for url, line in zip(urls, lines, strict=True):
-        assert line == python_translation(url), url
+    first = private_folder()
+    assert private_folder() == first
+    first.chmod(0o755)
+    second = private_folder()
+    second.rename(tmp_path / "elsewhere")
+    second.symlink_to(tmp_path / "elsewhere")
+    assert len({first, second, private_folder()}) == 3

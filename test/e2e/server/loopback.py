@@ -18,9 +18,9 @@ from typing import Any
 
 import pytest
 from flowfabric import App, FlowFabricError, Task
+from flowfabric._embedded.joined import Joined
 from flowfabric._embedded.location import Loopback
 from flowfabric._transport.client import Client
-from flowfabric.testing import join_memory_server
 from flowfabric.version import VERSION
 from servers import until
 
@@ -230,7 +230,8 @@ def test_python_reports_the_errors_of_the_join() -> None:
 
 def test_the_store_of_a_test_app() -> None:
     with contextlib.ExitStack() as opened:
-        client = Client(join_memory_server(opened, {"FF_TEST_CLOCK": "5000", "FF_DEV_MODE": "1"}))
+        settings = {"FF_TEST_CLOCK": "5000", "FF_DEV_MODE": "1"}
+        client = Client(opened.enter_context(contextlib.closing(Joined("memory:", settings))))
         assert client.call("server_time_ms").body["now_ms"] == 5000
         client.close()
     until(lambda: not os.path.exists(client.place.terms()["address_file"]))

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import os
 from collections.abc import AsyncIterator, Collection, Iterator, Mapping
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, overload
 
 from .._codec.remote import RemoteSignature
 from .._definition.names import check_name
-from .._embedded.database_urls import is_connection_string, is_database_url, parse_database_url
-from .._embedded.location import Place, Url, uses_join
+from .._embedded.location import Place, Url
 from .._encryption.keyring import load_keyring
 from .._transport.client import Client
 from .._transport.exchange import Exchange, call_operation
-from .._transport.urls import is_meant_as_url
+from .._transport.urls import STORE_ADVICE
 from ..call import Options
 from ..errors import BadValue, FlowFabricError
 from ..hooks import Middleware
@@ -288,8 +286,7 @@ class AppClient:
         client = self.connect()
         if not isinstance(client.place, Url):
             return str(client.request("POST", "/v1/console", b"{}")["url"])
-        client.call("capabilities")  # finds the port of a URL that has none
-        return client.place.console_url(with_token=client.clock_stands)
+        return f"{client.place.name}/"
 
     def _find(self, client: Client, key: str) -> Exchange[Run[Any]]:
         run_id = yield from find_same_run_id(key, None)
@@ -312,49 +309,15 @@ def text_filters(
     return {"task": name, "parent": parent.id if isinstance(parent, Run) else parent, "queue": queue, "key": key}
 
 
-def joined_place(name: str, store: str) -> Place:
-    from .._embedded.joined import Joined
-
-    return Joined(name, store)
-
-
-def warn_about_misnamed_file() -> None:
-    import logging  # slow to import
-
-    logging.getLogger("flowfabric").warning(
-        "the store is a PostgreSQL connection string, but a SQLite file with that name exists and is used instead; "
-        "to use the database, transfer the runs with `ff move` and delete the file"
-    )
-
-
 def place_of(store: str | os.PathLike[str], token: str | None) -> Place:
     if not isinstance(store, str | os.PathLike):
         problem = f"expected a file name or a URL, got {type(store).__name__}"  # its repr may contain a password
         raise BadValue("store", problem, 'pass a string such as "shop.db"')
-    if isinstance(store, str) and is_database_url(store):
-        url = parse_database_url(store)
-        if uses_join():
-            return joined_place(url.shown, url.secret)
-        from .._embedded.database import Database
+    if not store:
+        raise FlowFabricError("the store is empty", code="config", field="store", advice=STORE_ADVICE)
+    if isinstance(store, str) and store.lower().startswith(("http:", "https:")):
+        return Url(store, token)
+    from .._embedded.joined import Joined  # a client of a server doesn't need subprocess
 
-        return Database(url)
-    if isinstance(store, str) and is_connection_string(store) and not os.path.exists(store):
-        return joined_place("the PostgreSQL database", store)
-    if isinstance(store, str) and is_connection_string(store):
-        warn_about_misnamed_file()
-    if is_meant_as_url(store):
-        return Url(os.fspath(store), token)
-    if store == ":memory:":
-        raise FlowFabricError(
-            "App does not support ':memory:'", code="config", field="store", advice="use TestApp for an in-memory store"
-        )
-    path = Path(store)
-    if not path.name or path.is_dir():
-        raise FlowFabricError(
-            f"{str(store)!r} is not a file name", code="config", field="store", advice="pass a name such as shop.db"
-        )
-    if uses_join():
-        return joined_place(os.path.realpath(path), os.path.realpath(path))
-    from .._embedded.embedded import File
-
-    return File(path)
+    name = os.fspath(store)
+    return Joined(name if isinstance(store, str) or os.path.dirname(name) else os.path.join(".", name))

@@ -30,8 +30,8 @@ class Place(Protocol):
         ...
 
 
-def uses_join() -> bool:
-    """Whether embedded servers are reached through `ff-server --join`. Test builds for Linux can imitate the others."""
+def is_portable() -> bool:
+    """Whether the engine works without /proc and Unix sockets. Test builds for Linux can imitate such a system."""
     return sys.platform != "linux" or os.environ.get("FF_OS_BACKEND") == "portable"
 
 
@@ -54,9 +54,6 @@ class Url:
 
     def terms(self) -> dict[str, str]:
         return {"url": self._url, "token": self._token}
-
-    def console_url(self, with_token: bool) -> str:
-        return f"{self._dialer.working_url()}/{f'#token={self._token}' if with_token else ''}"
 
 
 class Owner:

@@ -18,14 +18,16 @@ else:
 
 def find_server() -> str:
     """The one that was named, the one that came with this package, or that of the system."""
-    import shutil  # takes long, and most join a server that runs
-
     named = os.environ.get("FLOWFABRIC_SERVER")
     scripts = ["Scripts/ff-server.exe", "bin/ff-server.exe"] if sys.platform == "win32" else ["bin/ff-server"]
     beside = [str(folder / script) for folder in Path(__file__).parents[2:6] for script in scripts]
-    for program in [named] if named else [*beside, "ff-server"]:
-        if found := shutil.which(program):
-            return found
+    for program in [named] if named else beside:
+        if os.path.dirname(program) and os.path.isfile(program) and os.access(program, os.X_OK):
+            return os.path.abspath(program)
+    import shutil  # slow to import
+
+    if found := shutil.which(named or "ff-server"):
+        return os.path.abspath(found)
     advice = "set FLOWFABRIC_SERVER to the path of ff-server"
     if not named and sys.platform != "linux":
         advice = f"install the FlowFabric wheel for this platform, or {advice}"

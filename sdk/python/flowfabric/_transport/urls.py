@@ -1,17 +1,13 @@
 """Parses the URL of a server. No message from here contains a password."""
 
-import os
 import re
 import urllib.parse
 from typing import NamedTuple
 
 from ..errors import FlowFabricError
 
-ADVICE = "pass a file name such as shop.db, a postgres:// or valkey:// URL, or the http(s):// URL of an ff-server"
+STORE_ADVICE = "use a file name such as shop.db, or a sqlite:, postgres://, valkey:// or http(s):// URL"
 
-URL_LIKE = re.compile(r".*://|[\w.-]+:\d+$|(sqlite|memory|postgres|postgresql|valkey|redis):")
-KEYWORD_PASSWORD = re.compile(r"\b(password|pwd)\s*=", re.IGNORECASE)
-CREDENTIALS = re.compile(rf":.*@|{KEYWORD_PASSWORD.pattern}", re.IGNORECASE)
 PATH_PREFIX = re.compile(r"[!-~]*")
 
 
@@ -29,17 +25,6 @@ class ServerUrl(NamedTuple):
         return f"{self.scheme}://{self.authority(self.port)}{self.prefix}"
 
 
-def is_meant_as_url(store: str | os.PathLike[str]) -> bool:
-    """Includes connection strings, whose passwords would otherwise show up as part of a file name."""
-    if isinstance(store, str) and URL_LIKE.match(store):
-        return True
-    text = os.fspath(store)
-    if not CREDENTIALS.search(text) or os.path.exists(text):
-        return False
-    folder, name = os.path.split(text)
-    return bool(KEYWORD_PASSWORD.search(name)) or not os.path.isdir(folder or ".")
-
-
 def parse_url(url: str) -> ServerUrl:
     """A colon without a port is rejected, because it usually comes from an empty variable."""
     if url.lower().startswith(("http://", "https://")) and "@" in url.rstrip("@"):
@@ -50,9 +35,9 @@ def parse_url(url: str) -> ServerUrl:
     except ValueError:
         parts, port = None, None
     if not parts or port == 0 or not parts.hostname or parts.scheme not in ("http", "https"):
-        raise invalid_url(url, ADVICE)
+        raise invalid_url(url, STORE_ADVICE)
     if "@" in url or parts.netloc.endswith(":"):
-        raise invalid_url(url, ADVICE)
+        raise invalid_url(url, STORE_ADVICE)
     if parts.query or parts.fragment:
         raise invalid_url(url, "remove the query string or fragment")
     if not PATH_PREFIX.fullmatch(parts.path):

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from ..._definition.registry import Tasks
-from ..._embedded.location import Place, Url, uses_join
+from ..._embedded.location import Place, Url, is_portable
 from ...errors import FlowFabricError
 from ...version import VERSION
 from ..machine.history import Fields
@@ -77,7 +77,7 @@ def register(
     queues: Collection[str],
     place: Place,
 ) -> None:
-    by_pid_only = uses_join() and not isinstance(place, Url)  # macOS and Windows have no /proc
+    by_pid_only = is_portable() and not isinstance(place, Url)  # macOS and Windows have no /proc
     fields = {
         "protocol": PROTOCOL,
         "features": FEATURES,
