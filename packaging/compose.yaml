@@ -8,7 +8,7 @@ services:
     build: {context: .., dockerfile: packaging/Dockerfile}
     environment:
       FF_API_TOKEN: ${FF_API_TOKEN:?set it to the token that clients will use}
-      FF_STORE_URL: ${FF_STORE_URL:-}
+      FF_STORE_URL: ${FF_STORE_URL:-sqlite:/var/lib/flowfabric/flowfabric.db}
     ports: ["127.0.0.1:9090:9090"]
     volumes: ["flowfabric:/var/lib/flowfabric"]
     restart: unless-stopped # the server waits up to a minute for PostgreSQL

@@ -55,7 +55,7 @@ struct ff_open_options {
   uint32_t cascade_steps;  /* members ended and edges resolved by one transaction at most, but for edges
                               that decide nothing any more; the rest follows in others; 0 = 256;
                               16..4,096 */
-  bool share; /* own the SQLite file and serve the other processes that open it, at <file>.sock */
+  bool share; /* serve the SQLite file to other processes at <file>.sock, or join its owner and take over later */
   const char *api_token; /* the token sent to a server (http and https; borrowed for the call); NULL =
                             $FF_API_TOKEN, "" = none */
   bool upgrade; /* raises the format of a PostgreSQL or Valkey store now, which locks out the engines of earlier
@@ -75,20 +75,23 @@ struct ff_open_options {
  * Opens a store and the engine on it: connects, brings the schema up to date, checks the deployment
  * record, starts scanners.
  *
- * url: "memory:", "memory:<name>", "sqlite:<path>", "sqlite:<path>?mode=ro", "sqlite::memory:", or NULL for
- * the durable default file (flowfabric.db in $FF_DATA_DIR, else in the XDG state directory). Parameters of
+ * url: a file name such as "shop.db", "sqlite:<path>", "sqlite::memory:", "memory:", "memory:<name>", or a PostgreSQL
+ * or Valkey URL. An empty string is an error. NULL is the store that $FF_URL or $FF_STORE_URL selects, or else the
+ * default file (flowfabric.db in $FF_DATA_DIR, else in the XDG state directory). Parameters of
  * sqlite: mode=ro, synchronous=full|extra|normal|off, pool=N, wal=0|1; "sqlite:?pool=8" is the default file with
  * parameters. options NULL = all defaults. error may be NULL. On success *out must be closed with ff_close.
  * Blocks while it opens; any thread. An engine starts threads of its own, and when eight or more calls come at the
  * same time one more for each writer of its store (SQLite has one). A new store gets a secret for waitpoint tokens:
  * $FF_WAITPOINT_HMAC_SECRET (hex digits, better 64), else a random one; a stored one stays.
  *
- * One process owns a SQLite file. Opening one that is owned gives a client of its owner, when that
- * opened it with `share`: the same calls, carried through the socket <file>.sock, which only its user
- * can reach. They answer transport once the owner has gone; open the file again then. Without
- * `share`, and with mode=ro, nothing is served and nobody asked.
+ * One process owns a SQLite file. Opening one that is owned gives a client of its owner, if the owner is an SDK, a
+ * server or a program that opened it with `share`. The calls are the same, and go through the socket <file>.sock, which
+ * only its user can reach. With `share`, the program takes the file over five seconds after its owner has exited, and
+ * the engine stays valid. Without `share`, calls then fail with transport until you open the file again. With mode=ro,
+ * the engine neither serves the file nor joins its owner.
  *
- * "http://<host>[:<port>][?timeout_ms=N]" is an engine behind ff-server (port 9090): the same handle
+ * "http://<host>[:<port>][?timeout_ms=N]" is an engine behind ff-server. Without a port it means 80, or
+ * 443 for https, whereas ff-server listens on 9090 by default. It has the same handle
  * and calls, each one POST over a kept connection. "https://…[?tls_ca=FILE]" the same with TLS: the
  * server's chain and name are verified against the system's authorities, or those in FILE or
  * $FF_TLS_CA. The token is the option api_token, else $FF_API_TOKEN; without one, on a server that
@@ -110,8 +113,8 @@ struct ff_open_options {
  * missing, which the context `module` names; the store has moved; with `waits_for` `schema` it needs a change
  * that the option upgrade allows, or that keep_schema forbids),
  * requires_dev_mode, transport (cannot open; the detail names the path), timeout (no answer of a
- * server), store_busy (another process owns the file and does not share it, or `share` is asked for
- * and it is owned; the detail names the owner; in a callback also: this
+ * server), store_busy (another process owns the file and does not share it, with `share` for five
+ * seconds; the detail names the owner; in a callback also: this
  * process is closing it, which may be waiting for that callback), store_read_only, schema_too_new,
  * corruption (partition_mismatch).
  */

@@ -189,7 +189,9 @@ int cli_args_next(struct cli_args *args) {
       code = next_letter(args);
     } else if (args->at >= args->argc) {
       /* only now is it known what the command line itself says */
-      return cli_profile_take(args->cli) == CLI_OK ? CLI_ARGS_END : CLI_ARGS_BAD;
+      bool is_valid =
+          cli_profile_take(args->cli) == CLI_OK && cli_check_named_store(args->cli) == CLI_OK;
+      return is_valid ? CLI_ARGS_END : CLI_ARGS_BAD;
     } else {
       char *word = args->argv[args->at++];
       if (args->only_words || word[0] != '-' || !word[1]) {

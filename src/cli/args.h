@@ -60,6 +60,8 @@ int cli_check_policy(const struct cli *cli, struct ff_str policy);
  * with errno set; EFBIG when it is larger. */
 bool cli_read_file(const char *path, size_t limit, char **data, size_t *size);
 bool cli_read_fd(int fd, size_t limit, char **data, size_t *size);
+/* Like cli_read_file, for text (base/text_file.h). Returns NULL, or why it can't be read. */
+const char *cli_read_text(const char *path, size_t limit, char **text, size_t *size);
 
 /* Milliseconds of the wall clock, and of a clock that only goes forward. */
 int64_t cli_now_ms(void);

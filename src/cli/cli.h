@@ -172,6 +172,10 @@ int cli_confirm(const struct cli *cli, const char *format, ...) CLI_PRINTF(2, 3)
 /* Fills in what --profile or $FF_PROFILE says and the command line does not. Again: nothing. CLI_OK, or the exit code
  * after the error was printed. */
 int cli_profile_take(struct cli *cli);
+/* Validates the URL and the variables that select a store, and converts cli->url to the store's own form. */
+int cli_check_named_store(struct cli *cli);
+/* The store's own form of another URL, or the URL itself if it is invalid. */
+const char *cli_plain_url(const char *url);
 void cli_profile_release(struct cli *cli);
 /* Whether a variable ("NAME=value") holds a token, which commands that ff starts must not inherit: FF_API_TOKEN,
  * FF_WAITPOINT_HMAC_SECRET and, with a profile in use, those that any profile names. */

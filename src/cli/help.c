@@ -65,8 +65,9 @@ void cli_print_help(FILE *out, const struct cli_verb *verb) {
 static void print_global_options(FILE *out) {
   fputs("Global options:\n", out);
   print_options(out, cli_global_options);
-  fputs("\nIf you don't choose a store with --url, $FF_URL or a profile, ff uses the first\n"
-        "of these that exists:\n"
+  fputs("\nIf you don't choose a store with --url, $FF_URL or a profile, ff uses the store\n"
+        "of a server's variables, such as $FF_STORE_URL. Otherwise, it uses the first of\n"
+        "these that exists:\n"
         "  1. The store that `ff dev` is serving in the current directory.\n"
         "  2. " CLI_RUN_PATH " in the current directory, created by `ff run`.\n"
         "  3. flowfabric.db in $FF_DATA_DIR, $XDG_STATE_HOME/flowfabric or\n"

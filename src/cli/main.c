@@ -169,7 +169,7 @@ int main(int argc, char **argv) {
   if (verb < 0) return CLI_USAGE;
   if (!cli.url) {
     const char *url = getenv("FF_URL");
-    if (url && *url) {
+    if (url) {
       cli.url = url;
       cli.url_from = CLI_URL_ENVIRONMENT;
     }

@@ -63,7 +63,7 @@ static struct server *answer_meanwhile(const struct config *c, struct ff_error *
 
 static enum ff_rc open_store(const struct config *c, const struct ff_open_options *options,
                              struct ff_engine **out, struct ff_error *e) {
-  return ff_open(c->url[0] ? c->url : NULL, options, out, e);
+  return ff_open(c->selection.store.url, options, out, e);
 }
 
 static enum ff_rc await_word(const struct config *c, const struct ff_open_options *options,

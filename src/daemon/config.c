@@ -4,10 +4,10 @@
  */
 #include "daemon/config.h"
 
-#include "base/scanners.def"
 #include "base/net/tls.h"
 #include "base/net/url.h"
 #include "base/os/peer_user.h"
+#include "open/variables.h"
 #include "server/access/file.h"
 
 #include <ctype.h>
@@ -52,12 +52,6 @@ static int word(struct config *c, const char *name, const char *const *words, in
   return otherwise;
 }
 
-/* CF-4 */
-static bool flag(struct config *c, const char *name) {
-  static const char *const words[] = {"0", "false", "1", "true", NULL};
-  return word(c, name, words, 0) >= 2;
-}
-
 /* The items of a comma list without the blanks around them; empty ones are left out. */
 static struct ff_strs list(struct config *c, const char *value) {
   size_t count = 1;
@@ -77,65 +71,22 @@ static struct ff_strs list(struct config *c, const char *value) {
 
 /* ---- the store ---- */
 
-static const char *const backends[] = {"valkey", "postgres", "sqlite", "memory", NULL};
-/* The place in backends; -1: none. */
-static int scheme_of(const char *url) {
-  static const struct {
-    const char *scheme;
-    int backend;
-  } schemes[] = {{"valkey:", 0},   {"valkeys:", 0},    {"redis:", 0},  {"rediss:", 0},
-                 {"postgres:", 1}, {"postgresql:", 1}, {"sqlite:", 2}, {"memory:", 3}};
-  for (size_t i = 0; i < ARRAY_LEN(schemes); i++)
-    if (strncmp(url, schemes[i].scheme, strlen(schemes[i].scheme)) == 0) return schemes[i].backend;
-  return -1;
-}
-
-static void sqlite_url(struct config *c) {
-  static const char *const levels[] = {"full", "extra", "normal", "off", NULL};
-  const char *path = given("FF_SQLITE_PATH"), *level = given("FF_SQLITE_SYNCHRONOUS");
-  int chosen = word(c, "FF_SQLITE_SYNCHRONOUS", levels, 0);
-  int64_t pool = number(c, "FF_SQLITE_POOL_SIZE", 1, 64, 8);
-  if (!path && !level && !given("FF_SQLITE_POOL_SIZE")) return;
-  if (!path) path = ""; /* the default file */
-  snprintf(c->url, sizeof c->url, "sqlite:%.4000s%csynchronous=%s&pool=%lld", path,
-           strchr(path, '?') ? '&' : '?', levels[chosen], (long long)pool);
-}
-
-static void valkey_url(struct config *c, bool tls, long long port) {
-  const char *host = given("FF_HOST");
-  if (!host) host = "localhost";
-  bool bare = strchr(host, ':') && host[0] != '['; /* an IPv6 address */
-  snprintf(c->url, sizeof c->url, "valkey%s://%s%.256s%s:%lld", tls ? "s" : "", bare ? "[" : "",
-           host, bare ? "]" : "", port);
+/* A misspelled variable is unset, so that the next one is found. */
+static void reject_misspelled_variables(struct config *c) {
+  struct ff_error e;
+  while (variables_reject_misspelled(&e) != FF_OK) {
+    buffer_printf(&c->problems, "%s\n", e.detail);
+    if (!getenv(e.field)) return;
+    unsetenv(e.field);
+  }
 }
 
 static void read_store(struct config *c) {
-  const char *url = given("FF_STORE_URL"), *postgres = given("FF_POSTGRES_URL");
-  int backend = word(c, "FF_BACKEND", backends, -1);
-  if (url) {
-    int scheme = scheme_of(url);
-    if (scheme < 0 || strlen(url) >= sizeof c->url)
-      invalid(c, "FF_STORE_URL", "valkey://…, postgres://…, sqlite:PATH or memory:", NULL);
-    else if (backend >= 0 && backend != scheme)
-      invalid(c, "FF_STORE_URL", "a URL of the store that FF_BACKEND selects", NULL);
-    snprintf(c->url, sizeof c->url, "%s", url);
-    c->backend = scheme < 0 ? "" : backends[scheme];
-    return;
-  }
-  c->backend = backends[backend < 0 ? 2 : backend];
-  /* A Kubernetes Service named ff sets FF_PORT=tcp://… in every pod. */
-  int64_t port = backend == 0 ? number(c, "FF_PORT", 1, 65535, 6379) : 0;
-  bool tls = flag(c, "FF_TLS");
-  switch (backend) {
-    case 0: valkey_url(c, tls, (long long)port); break;
-    case 1:
-      if (!postgres)
-        buffer_append_c(&c->problems, "FF_BACKEND=postgres requires FF_POSTGRES_URL\n");
-      snprintf(c->url, sizeof c->url, "%.4000s", postgres ? postgres : "");
-      break;
-    case 3: snprintf(c->url, sizeof c->url, "memory:ff-server"); break;
-    default: sqlite_url(c); break;
-  }
+  static const char *const backends[] = {"valkey", "postgres", "sqlite", "memory"};
+  struct ff_error e;
+  bool is_valid = selection_read(SELECTION_SERVER, &c->arena, &c->selection, &e) == FF_OK;
+  c->backend = is_valid ? backends[c->selection.store.kind] : "";
+  if (!is_valid) buffer_printf(&c->problems, "%s\n", e.detail);
 }
 
 /* ---- where to listen, and who may talk (CF-9, CF-20) ---- */
@@ -151,7 +102,7 @@ static void read_listen(struct config *c) {
   const char *said = given("FF_LISTEN_ADDR"), *value = said ? said : "127.0.0.1:9090";
   snprintf(c->listen, sizeof c->listen, "%.299s", value);
   c->local_only = strcmp(value, "none") == 0;
-  if (c->local_only && strcmp(c->backend, "sqlite") != 0)
+  if (c->local_only && *c->backend && strcmp(c->backend, "sqlite") != 0)
     invalid(c, "FF_LISTEN_ADDR", "host:port (none works only with a SQLite file)", value);
   if (strncmp(value, "unix:", strlen("unix:")) == 0 && strchr(value, '/')) {
     c->socket = arena_text(&c->arena, ff_text(value + strlen("unix:"))).ptr;
@@ -498,9 +449,8 @@ bool config_read(struct config *c) {
   c->server.no_metrics = number(c, "FF_METRICS", 0, 1, 1) == 0;
   c->server.console = number(c, "FF_CONSOLE", 0, 1, 1) == 1;
   read_base_path(c);
-  const char *dev = given("FF_DEV_MODE");
-  c->dev_mode = dev && strcmp(dev, "1") == 0;
   (void)number(c, "FF_WAITPOINT_HMAC_GRACE_MS", 0, 9007199254740991, 0); /* read by its route */
+  reject_misspelled_variables(c);
   read_store(c);
   read_tokens(c);
   read_listen(c);
@@ -525,24 +475,6 @@ void config_fini(struct config *c) {
 
 /* ---- variables as a whole ---- */
 
-/* Those read here, by the engine and by other programs of ours. */
-#define X(id, name, interval_ms, variable) variable,
-static const char *const known[] = {SCANNERS(X)
-    "FF_BACKEND", "FF_STORE_URL", "FF_HOST", "FF_PORT", "FF_POSTGRES_URL", "FF_SQLITE_PATH",
-    "FF_SQLITE_POOL_SIZE", "FF_SQLITE_SYNCHRONOUS", "FF_DATA_DIR", "FF_DEV_MODE", "FF_LISTEN_ADDR",
-    "FF_LANES", "FF_FLOW_PARTITIONS", "FF_WAITPOINT_HMAC_SECRET", "FF_API_TOKEN",
-    "FF_API_TOKEN_HASHES", "FF_ALLOW_UNAUTHENTICATED", "FF_CORS_ORIGINS", "FF_MAX_CONNECTIONS",
-    "FF_MAX_EVENT_STREAMS", "FF_ACCESS_FILE",
-    "FF_WORKER_THREADS", "FF_SHUTDOWN_GRACE_MS", "FF_LOG", "FF_LOG_FORMAT", "FF_MODULE_DIR",
-    "FF_METRICS", "FF_CONSOLE", "FF_BASE_PATH", "FF_AUDIT", "FF_AUDIT_RETENTION_MS",
-    "FF_MAX_CONCURRENT_STREAM_OPS", "FF_MAX_CONCURRENT_TAIL", "FF_WAITPOINT_HMAC_GRACE_MS",
-    "FF_TLS", "FF_TLS_CERT", "FF_TLS_KEY", "FF_TLS_CA",
-    "FF_OUTBOX_RETENTION_MS", "FF_RETENTION_MS", "FF_AUTO_RECLAIM_DELAY_MS", "FF_URL",
-    "FF_BUDGET_PARTITIONS", "FF_QUOTA_PARTITIONS", "FF_LEASE_RENEWED_EVENTS", "FF_PROFILE",
-    "FF_RECREATE_SHARDS", "FF_RESUME_FIRST" /* asks for the default */,
-    "FF_TEST_CLOCK", "FF_SEARCH"};
-#undef X
-
 void config_warn_of_values(const struct config *c) {
   char line[600];
   for (const char *at = buffer_text(&c->warnings).ptr; at && *at; at = strchr(at, '\n') + 1) {
@@ -556,10 +488,8 @@ void config_warn(const struct config *c, char **environment) {
   buffer_init(&names);
   for (char **e = environment; *e; e++) {
     size_t len = strcspn(*e, "=");
-    bool ours = strncmp(*e, "FF_", 3) != 0;
-    for (size_t i = 0; !ours && i < ARRAY_LEN(known); i++)
-      ours = strlen(known[i]) == len && memcmp(known[i], *e, len) == 0;
-    if (!ours) buffer_printf(&names, "%s%.*s", names.len ? "," : "", (int)len, *e);
+    if (strncmp(*e, "FF_", 3) == 0 && !variable_is_setting(text_of(*e, len)))
+      buffer_printf(&names, "%s%.*s", names.len ? "," : "", (int)len, *e);
   }
   struct log_field field = {"variables", buffer_text(&names)};
   if (names.len)

@@ -6,10 +6,11 @@
 #define DAEMON_CONFIG_H
 
 #include "daemon/export.h"
+#include "open/selection.h"
 #include "server/server.h"
 
 struct config {
-  char url[4200]; /* of the store, "" = the default file */
+  struct selection selection; /* of the store */
   const char *backend;
   char listen[300]; /* as given */
   bool local_only;  /* `none`: through the socket beside the file alone */
@@ -21,7 +22,6 @@ struct config {
   struct ff_strs origins;
   struct export_options traces; /* who gets them from here owns the collector */
   struct buffer no_origins; /* what was listed among them and is none */
-  bool dev_mode;
   int64_t grace_ms;
   struct buffer problems; /* one line each */
   struct buffer warnings; /* likewise, of values that are ignored */

@@ -6,6 +6,7 @@
 #include "base/park.h"
 #include "base/net/password.h"
 #include "base/restart.h"
+#include "base/text_file.h"
 #include "base/thread.h"
 #include "base/net/tls.h"
 #include "program/program.h"
@@ -44,14 +45,15 @@ static const char help[] =
     "                        can open. [FF_LISTEN_ADDR]\n"
     "  --store-url URL       Store to serve: sqlite:PATH, postgres://…, valkey://… or memory:.\n"
     "                        If the URL has a password, use the variable, because other users\n"
-    "                        can briefly see arguments. [FF_STORE_URL]\n"
+    "                        can briefly see arguments. [FF_STORE_URL, or else FF_URL]\n"
     "  --backend NAME        Type of store when no URL is given: sqlite (default), postgres,\n"
     "                        valkey or memory. [FF_BACKEND]\n"
     "  --tls-cert PATH       Serve HTTPS with this PEM certificate chain. [FF_TLS_CERT]\n"
     "  --tls-key PATH        Private key of the certificate. [FF_TLS_KEY]\n"
     "  --search MODE         What search covers: tags (default: tags, tasks, keys and errors),\n"
     "                        payloads (inputs and results as well) or off. [FF_SEARCH]\n"
-    "  --env-file PATH       Read NAME=VALUE lines. Variables that are already set are kept.\n"
+    "  --env-file PATH       Read NAME=VALUE lines, as Docker Compose does. Variables that are\n"
+    "                        already set are kept.\n"
     "  --users FILE          Run as an embedded server: print {\"port\":N} when ready, and stop\n"
     "                        when no process holds a lock on FILE.\n"
     "  --join [STORE]        For SDKs: start or join the embedded server of a file or database\n"
@@ -98,12 +100,18 @@ static int list_routes(void) {
 }
 
 static int hash_token(void) {
-  char line[1024], hex[65];
+  enum { TOKEN_MAX_BYTES = 4096 };
+  char *token = heap_alloc(TOKEN_MAX_BYTES), hex[65];
   uint8_t digest[32];
-  if (!fgets(line, sizeof line, stdin)) return usage("no token on standard input");
-  line[strcspn(line, "\r\n")] = '\0';
-  if (!*line) return usage("the token is empty");
-  token_digest(ff_text(line), digest);
+  /* A terminal sends no end of file after the line. */
+  size_t size = !isatty(STDIN_FILENO)                  ? fread(token, 1, TOKEN_MAX_BYTES, stdin)
+                : fgets(token, TOKEN_MAX_BYTES, stdin) ? strlen(token)
+                                                       : 0;
+  const char *problem = size ? text_file_decode(&token, &size) : "no token on standard input";
+  if (!problem && !(size = strcspn(token, "\n"))) problem = "the token is empty";
+  if (!problem) token_digest(text_of(token, size), digest);
+  free(token);
+  if (problem) return usage(problem);
   hex_encode(digest, sizeof digest, hex);
   puts(hex);
   return 0;
@@ -309,10 +317,11 @@ static int serve(struct config *c, const char *users) {
   os_stop_begin(users != NULL);
   if (users && !users_await(users)) return unusable(users);
   if (c->auth.file && access_file_watch(c->auth.file, &c->log, &e) != FF_OK) return failed("", &e);
+  if (selection_check_default_file(&c->selection, &e) != FF_OK) return failed("", &e);
   options.log = engine_log;
   options.log_user = &c->log;
-  options.dev_mode = c->dev_mode;
   options.share = true;
+  open_require_ownership();
   if (!users) open_as_standalone_server();
   os_raise_descriptor_limit();
   c->server.overview = true;
@@ -342,6 +351,7 @@ static int serve(struct config *c, const char *users) {
   if (users) users_announce_port(server ? httpd_port(server) : 0);
   notify_state("READY=1");
   await_signal(c, server);
+  if (users) users_record_shutdown();
   restart_set_handler(NULL);
   int code = report_store_failure(c);
   notify_state("STOPPING=1");
@@ -394,7 +404,6 @@ static void set_variable(int option, char *value) {
 }
 
 extern char **environ;
-static struct buffer env_file_warnings; /* logged once the log is configured */
 
 static int run(bool check, const char *users) {
   struct config c;
@@ -403,7 +412,6 @@ static int run(bool check, const char *users) {
   int code = fine ? 0 : EXIT_CONFIG;
   if (c.problems.len) password_strip_message(c.problems.ptr);
   if (!fine) fputs(buffer_text(&c.problems).ptr, stderr);
-  buffer_append_text(&c.warnings, buffer_text(&env_file_warnings));
   config_warn_of_values(&c);
   if (fine) config_warn(&c, environ);
   if (fine && !check) code = serve(&c, users);
@@ -442,12 +450,11 @@ int main(int argc, char **argv) {
   bool check = false, joins = false;
   const char *users = NULL;
   char problem[400];
-  buffer_init(&env_file_warnings);
   os_stop_ignore_other_signals();
   for (int option; (option = getopt_long(argc, argv, ":", options, NULL)) != -1;) {
     switch (option) {
       case ENV_FILE:
-        if (env_file_load(optarg, &env_file_warnings, problem, sizeof problem)) break;
+        if (env_file_load(optarg, problem, sizeof problem)) break;
         return usage(problem);
       case USERS: users = optarg; break;
       case JOIN: joins = true; break;

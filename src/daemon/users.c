@@ -13,7 +13,10 @@
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
+
+static int users_fd = -1;
 
 static void *await_last(void *lock) {
   int fd = (int)(intptr_t)lock;
@@ -26,6 +29,7 @@ bool users_await(const char *file) {
   pthread_t thread;
   int fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return false;
+  users_fd = fd;
   local_gate_allow_stop();
   os_detach(); /* a Ctrl-C is meant for the users */
   errno = thread_start(&thread, NULL, await_last, (void *)(intptr_t)fd);
@@ -34,7 +38,21 @@ bool users_await(const char *file) {
   return true;
 }
 
+void users_record_shutdown(void) { (void)!ftruncate(users_fd, 0); }
+
+long users_take_dead_server(const char *file) {
+  char pid[24] = "";
+  int fd = open(file, O_RDWR | O_CLOEXEC);
+  if (fd < 0) return 0;
+  if (read(fd, pid, sizeof pid - 1) > 0) (void)!ftruncate(fd, 0);
+  close(fd);
+  return strtol(pid, NULL, 10);
+}
+
 void users_announce_port(unsigned port) {
+  char pid[24];
+  int len = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
+  (void)!write(users_fd, pid, (unsigned)len);
   printf("{\"port\":%u}\n", port);
   (void)!freopen("/dev/null", "w", stdout);
 }

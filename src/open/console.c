@@ -6,6 +6,7 @@
 
 #include "base/json/json.h"
 #include "base/os/peer_user.h"
+#include "open/open.h"
 #include "server/server.h"
 
 #include <stdlib.h>
@@ -22,13 +23,6 @@ struct console {
 };
 
 static const struct log no_log;
-
-static void warn(const struct ff_open_options *options, const char *why) {
-  char text[400];
-  snprintf(text, sizeof text, "the console could not be started: %s", why);
-  if (options->log) options->log(options->log_user, FF_LOG_WARN, text);
-  else fprintf(stderr, "flowfabric: warning: %s\n", text);
-}
 
 struct console *console_start(struct ff_engine *engine, const struct ff_open_options *options) {
   struct server_options o = SERVER_OPTIONS_INIT;
@@ -47,7 +41,7 @@ struct console *console_start(struct ff_engine *engine, const struct ff_open_opt
   o.threads = 1;
   c->server = httpd_start(&o, &e);
   if (!c->server) {
-    warn(options, e.detail);
+    open_warn(options, "the console could not be started: %s", e.detail);
     auth_fini(&c->auth);
     free(c);
     return NULL;

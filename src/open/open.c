@@ -7,14 +7,16 @@
 #include "base/metrics.h"
 #include "base/os/file.h"
 #include "base/thread.h"
-#include "base/net/url.h"
+#include "open/selection.h"
 #include "open/share.h"
+#include "open/standby.h"
+#include "open/variables.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
 /* A URL, and for a server the digest of the token that was given with it. */
 #define KEY_MAX (PATH_MAX + 16 + 66)
@@ -24,6 +26,7 @@ struct open_store {
   struct ff_engine handle; /* first, so that ff_close can find the rest */
   struct share *share;     /* serves the engine to other processes; may be NULL */
   struct console *console; /* may be NULL */
+  struct standby *standby; /* of a client that has asked to share the file */
   struct open_store *next;
   enum { OPENING, OPEN, CLOSING } state;
   uint32_t holders; /* opens not closed yet */
@@ -62,6 +65,7 @@ static void in_child(void) {
     if (e->handle.client) client_in_child(e->handle.client);
     if (!e->handle.client || e->state != OPEN) continue;
     e->handle.forks = api_forks;
+    e->standby = NULL;
     e->next = registry;
     registry = e;
   }
@@ -71,47 +75,14 @@ static void in_child(void) {
 
 static void watch_forks(void) { (void)pthread_atfork(before_fork, after_fork, in_child); }
 
-/* ---- the default file ---- */
-
-static enum ff_rc make_directory(const char *path, struct ff_error *error) {
-  char partial[PATH_MAX];
-  size_t len = strlen(path);
-  if (len >= sizeof partial)
-    return error_set(error, FF_CODE_config, "the path is longer than %d bytes", PATH_MAX);
-  for (size_t i = 1; i <= len; i++) {
-    if (path[i] != '/' && path[i] != '\0') continue;
-    memcpy(partial, path, i);
-    partial[i] = '\0';
-    if (mkdir(partial, 0700) != 0 && errno != EEXIST)
-      return error_set(error, FF_CODE_transport, "cannot create the directory %.200s: %s", partial,
-                       strerror(errno));
-  }
-  return FF_OK;
-}
-
-/* flowfabric.db in $FF_DATA_DIR, else in the XDG state directory. */
-enum ff_rc open_default_url(char *url, size_t size, struct ff_error *error) {
-  const char *data = getenv("FF_DATA_DIR"), *state = getenv("XDG_STATE_HOME"),
-             *home = getenv("HOME");
-  char directory[PATH_MAX];
-  int n;
-  if (data && *data)
-    n = snprintf(directory, sizeof directory, "%s", data);
-  else if (state && *state)
-    n = snprintf(directory, sizeof directory, "%s/flowfabric", state);
-  else if (home && *home)
-    n = snprintf(directory, sizeof directory, "%s/.local/state/flowfabric", home);
-  else
-    return error_set(error, FF_CODE_config,
-                     "cannot choose a default store; pass a store URL, or set FF_DATA_DIR, "
-                     "XDG_STATE_HOME or HOME");
-  if (n < 0 || (size_t)n >= sizeof directory)
-    return error_set(error, FF_CODE_config, "the path is longer than %d bytes", PATH_MAX);
-  TRY(make_directory(directory, error));
-  n = snprintf(url, size, "sqlite:%s/flowfabric.db", directory);
-  if (n < 0 || (size_t)n >= size)
-    return error_set(error, FF_CODE_config, "the path is longer than %d bytes", PATH_MAX);
-  return FF_OK;
+void open_warn(const struct ff_open_options *options, const char *format, ...) {
+  char text[PATH_MAX + 400];
+  va_list arguments;
+  va_start(arguments, format);
+  vsnprintf(text, sizeof text, format, arguments);
+  va_end(arguments);
+  if (options->log) options->log(options->log_user, FF_LOG_WARN, text);
+  else fprintf(stderr, "flowfabric: warning: %s\n", text);
 }
 
 /* ---- one engine per store ---- */
@@ -132,25 +103,16 @@ static bool real_path(const char *path, char real[PATH_MAX]) {
 }
 
 /* What two URLs of one store have in common: the canonical path, else the URL as it stands. */
-static void canonical_key(const char *url, const char *token, char *key, size_t size) {
-  char path[PATH_MAX], real[PATH_MAX];
-  if (client_takes(ff_text(url))) {
-    client_key(url, token, key, size);
-    return;
-  }
-  if (strcmp(url, "sqlite:file::memory:?cache=shared") == 0) url = "sqlite::memory:";
-  snprintf(key, size, "%s", url);
-  if (strncmp(url, "sqlite:", 7) != 0 || strncmp(url, "sqlite::memory:", 15) == 0) return;
-  const char *start = url + 7;
-  bool encoded = strncmp(start, "file:", 5) == 0;
-  if (encoded) start += strncmp(start + 5, "///", 3) == 0 ? 7 : 5;
-  struct ff_str name = text_of(start, strcspn(start, "?"));
-  if (!encoded || !url_decode(name, path, sizeof path))
-    snprintf(path, sizeof path, "%.*s", (int)name.len, name.ptr);
-  bool reads = engine_url_says(ff_text(url), "mode=ro");
-  bool memory = engine_url_says(ff_text(url), "mode=memory");
-  if (!memory && real_path(path, real))
+static void canonical_key(const struct store_url *store, const char *token, char *key,
+                          size_t size) {
+  char real[PATH_MAX];
+  bool reads = engine_url_says(ff_text(store->url), "mode=ro");
+  if (store->kind == STORE_URL_SERVER) client_key(store->url, token, key, size);
+  else if (store->path && real_path(store->path, real))
     snprintf(key, size, "sqlite:%s%s", real, reads ? "?mode=ro" : "");
+  else if (strcmp(store->url, "sqlite:file::memory:?cache=shared") == 0)
+    snprintf(key, size, "sqlite::memory:");
+  else snprintf(key, size, "%s", store->url);
 }
 
 static struct open_store *registry_find(const char *key) {
@@ -173,37 +135,77 @@ static void tell_hanging(struct ff_error *busy) {
   error_context(busy, "owner", "silent");
 }
 
-static bool is_standalone_server;
+static bool is_standalone_server, requires_ownership;
 
 void open_as_standalone_server(void) { is_standalone_server = true; }
+void open_require_ownership(void) { requires_ownership = true; }
 
-/* Registry lock held; given up while it opens. Who opens the same store meanwhile waits. */
-static enum ff_rc open_new(const char *url, const char *key, const struct ff_open_options *options,
-                           struct ff_engine **out, struct ff_error *error) {
-  struct open_store *e = heap_zalloc(sizeof *e);
+static standby_open_fn open_as_owner;
+
+/* Takes `users`. The standby gets an absolute path, because the program may change its directory. */
+static enum ff_rc start_standby(struct open_store *e, const struct store_url *store, int users,
+                                const struct ff_open_options *options, struct ff_error *error) {
+  struct arena arena;
+  const char *path = e->key + strlen("sqlite:");
+  arena_init(&arena);
+  enum ff_rc rc = standby_start(store_url_of_file(&arena, path, store->query), path, users, options,
+                                open_as_owner, &e->standby, error);
+  arena_fini(&arena);
+  if (rc != FF_OK) client_close(e->handle.client);
+  return rc;
+}
+
+/* `*error` is the store_busy of a file that another process owns, and stays if that process doesn't share it. */
+static enum ff_rc join_owner(struct open_store *e, const struct store_url *store,
+                             const struct ff_open_options *options, struct ff_error *error) {
+  struct ff_error unheard = {0};
+  int users = options->share ? share_hold_server(store->path) : -1;
+  if (share_join(e->key, options, &e->handle.client, &unheard) != FF_OK) {
+    if (users >= 0) close(users);
+    if (unheard.code == FF_CODE_timeout) tell_hanging(error);
+    return error->rc;
+  }
+  if (options->share) TRY(start_standby(e, store, users, options, error));
+  if (options->console) e->console = console_of_owner(e->handle.client);
+  return FF_OK;
+}
+
+/* An owner that doesn't share the file is usually a command that ends in a moment. */
+static enum ff_rc open_or_join(struct open_store *e, const struct store_url *store,
+                               const struct ff_open_options *options, bool must_own,
+                               struct ff_error *error) {
+  enum { PATIENCE_US = 5000000, PAUSE_US = 50000 };
   struct engine_options inner = {.open = *options, .is_standalone_server = is_standalone_server};
   inner.open.api_token = NULL; /* not ours to keep, nor the engine's to know */
-  snprintf(e->key, sizeof e->key, "%s", key);
+  if (store->kind == STORE_URL_SERVER)
+    return client_open(ff_text(store->url), options, &e->handle.client, error);
+  for (int64_t until = clock_monotonic_us() + PATIENCE_US;; usleep(PAUSE_US)) {
+    enum ff_rc rc = engine_open(ff_text(store->url), &inner, &e->handle.engine, error);
+    if (rc == FF_OK || error->code != FF_CODE_store_busy || !store->path || must_own) return rc;
+    rc = join_owner(e, store, options, error);
+    if (rc == FF_OK || error->code != FF_CODE_store_busy || !options->share ||
+        clock_monotonic_us() >= until)
+      return rc;
+  }
+}
+
+/* Registry lock held; given up while it opens. Who opens the same store meanwhile waits. */
+static enum ff_rc open_new(const struct store_url *store, const struct ff_open_options *options,
+                           bool must_own, struct ff_engine **out, struct ff_error *error) {
+  struct open_store *e = heap_zalloc(sizeof *e);
+  canonical_key(store, options->api_token, e->key, sizeof e->key);
   e->state = OPENING;
   e->handle.forks = api_forks;
   e->handle.rejects_plaintext = plaintext_is_forbidden();
   e->next = registry;
   registry = e;
   pthread_mutex_unlock(&registry_lock);
-  struct ff_error why = {0}, unheard = {0};
-  enum ff_rc rc = client_takes(ff_text(url))
-                      ? client_open(ff_text(url), options, &e->handle.client, &why)
-                      : engine_open(ff_text(url), &inner, &e->handle.engine, &why);
-  if (rc != FF_OK && why.code == FF_CODE_store_busy &&
-      share_join(key, options, &e->handle.client, &unheard) == FF_OK) {
-    rc = FF_OK;
-    if (options->console) e->console = console_of_owner(e->handle.client);
-  }
-  if (rc != FF_OK && unheard.code == FF_CODE_timeout) tell_hanging(&why);
+  struct ff_error why = {0};
+  enum ff_rc rc = open_or_join(e, store, options, must_own, &why);
   if (rc != FF_OK && error) *error = why;
   /* The file exists now: what was a dangling link has its canonical path. */
   char real[sizeof e->key];
-  canonical_key(url, options->api_token, real, sizeof real);
+  canonical_key(store, options->api_token, real, sizeof real);
   bool is_local = rc == FF_OK && e->handle.engine;
   if (is_local && options->share) e->share = share_start(&e->handle, real, options);
   if (is_local && options->console) e->console = console_start(&e->handle, options);
@@ -221,11 +223,26 @@ static enum ff_rc open_new(const char *url, const char *key, const struct ff_ope
   return FF_OK;
 }
 
+/* Doesn't wait for the registry's entry of the file, which is the standby's own client and may be closing. */
+static enum ff_rc open_as_owner(const char *url, const struct ff_open_options *options,
+                                struct ff_engine **out, struct ff_error *error) {
+  struct store_url store;
+  struct arena arena;
+  arena_init(&arena);
+  enum ff_rc rc = store_url_parse(url, &arena, &store, error);
+  pthread_mutex_lock(&registry_lock);
+  if (rc == FF_OK) rc = open_new(&store, options, true, out, error);
+  pthread_mutex_unlock(&registry_lock);
+  arena_fini(&arena);
+  return rc;
+}
+
 /* Registry lock held. The engine of the key once it is open, NULL in *held when there is none. */
-static enum ff_rc await_open(const char *url, const char *token, char *key, size_t size,
+static enum ff_rc await_open(const struct store_url *store, const char *token,
                              struct open_store **held, struct ff_error *error) {
+  char key[KEY_MAX];
   for (;;) {
-    canonical_key(url, token, key, size);
+    canonical_key(store, token, key, sizeof key);
     *held = registry_find(key);
     if (!*held || (*held)->state == OPEN) return FF_OK;
     /* The close may be waiting for this very callback. */
@@ -246,39 +263,43 @@ static enum ff_rc check_partitions(const struct ff_engine *held, uint32_t wanted
                    "partition_mismatch: num_flow_partitions: stored=%u, config=%u", count, wanted);
 }
 
-enum ff_rc ff_open(const char *url, const struct ff_open_options *options, struct ff_engine **out,
-                   struct ff_error *error) {
-  struct ff_open_options full = FF_OPEN_OPTIONS_INIT;
-  char default_text[PATH_MAX + 16], key[KEY_MAX];
-  *out = NULL;
-  if (options) TRY(api_sized_copy(&full, sizeof full, options, options->size, "options", error));
-  bool bare = url && strncmp(url, "sqlite:?", 8) == 0; /* the default file, with parameters */
-  if (!url || !*url || bare) {
-    TRY(open_default_url(default_text, sizeof default_text, error));
-    size_t len = strlen(default_text), room = sizeof default_text - len;
-    if (bare && (size_t)snprintf(default_text + len, room, "%s", url + 7) >= room)
-      return error_set(error, FF_CODE_config, "the URL is longer than %d bytes", PATH_MAX);
-    url = default_text;
-  }
-  if (strlen(url) >= sizeof default_text)
+static enum ff_rc open_resolved(const struct store_url *store,
+                                const struct ff_open_options *options, struct ff_engine **out,
+                                struct ff_error *error) {
+  if (strlen(store->url) >= PATH_MAX + 16)
     return error_set(error, FF_CODE_config, "the URL is longer than %d bytes", PATH_MAX);
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   struct open_store *held;
   pthread_once(&once, watch_forks);
   pthread_mutex_lock(&registry_lock);
-  enum ff_rc rc = await_open(url, full.api_token, key, sizeof key, &held, error);
-  /* Who wants to share a file must own it. An engine of this process that went to its owner comes to this one then. */
-  if (rc == FF_OK && held && held->handle.client && full.share && !client_takes(ff_text(url)))
+  enum ff_rc rc = await_open(store, options->api_token, &held, error);
+  /* A plain client of the file's owner would never take the file over. */
+  if (rc == FF_OK && held && held->handle.client && !held->standby && options->share && store->path)
     held = NULL;
   if (rc == FF_OK && !held)
-    rc = open_new(url, key, &full, out, error);
+    rc = open_new(store, options, options->share && requires_ownership, out, error);
   else if (rc == FF_OK)
-    rc = check_partitions(&held->handle, full.flow_partitions, error);
+    rc = check_partitions(&held->handle, options->flow_partitions, error);
   if (rc == FF_OK && held) {
     held->holders++;
     *out = &held->handle;
   }
   pthread_mutex_unlock(&registry_lock);
+  return rc;
+}
+
+enum ff_rc ff_open(const char *url, const struct ff_open_options *options, struct ff_engine **out,
+                   struct ff_error *error) {
+  struct ff_open_options full = FF_OPEN_OPTIONS_INIT;
+  struct store_url store;
+  struct arena arena;
+  *out = NULL;
+  if (options) TRY(api_sized_copy(&full, sizeof full, options, options->size, "options", error));
+  TRY(variables_reject_misspelled(error));
+  arena_init(&arena);
+  enum ff_rc rc = selection_resolve(url, &arena, &store, error);
+  if (rc == FF_OK) rc = open_resolved(&store, &full, out, error);
+  arena_fini(&arena);
   return rc;
 }
 
@@ -289,6 +310,7 @@ static void *close_last(void *user) {
   share_stop(e->share);
   if (e->handle.client) client_close(e->handle.client);
   else engine_close(e->handle.engine);
+  standby_stop(e->standby);
   pthread_mutex_lock(&registry_lock);
   registry_remove(e);
   pthread_mutex_unlock(&registry_lock);

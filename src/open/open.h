@@ -9,8 +9,12 @@
 
 #include <limits.h>
 
-/* Writes the URL of the default SQLite file, and creates its directory if necessary. */
-enum ff_rc open_default_url(char *url, size_t size, struct ff_error *error) MUST_USE;
+/* Writes a warning to the log of these options. */
+void open_warn(const struct ff_open_options *, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Makes `share` fail with store_busy in this process, instead of joining the file's owner. Call it before ff_open. */
+void open_require_ownership(void);
 
 /* Sets engine_options.is_standalone_server for this process. Call it before ff_open. */
 void open_as_standalone_server(void);

@@ -4,11 +4,14 @@
  */
 #include "open/share.h"
 
+#include "base/descriptor.h"
 #include "base/net/local_socket.h"
 #include "base/os/file.h"
+#include "open/open.h"
 #include "server/server.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -35,14 +38,6 @@ static bool socket_path(const char *key, char *out, size_t size) {
   return n > 0 && (size_t)n < size;
 }
 
-static void warn(const struct ff_open_options *options, const char *path, const char *why) {
-  char text[PATH_MAX + 400];
-  snprintf(text, sizeof text, "other processes cannot use this store while it is open: %s: %s",
-           path, why);
-  if (options->log) options->log(options->log_user, FF_LOG_WARN, text);
-  else fprintf(stderr, "flowfabric: warning: %s\n", text);
-}
-
 struct share *share_start(struct ff_engine *engine, const char *key,
                           const struct ff_open_options *options) {
   struct server_options o = SERVER_OPTIONS_INIT;
@@ -65,7 +60,8 @@ struct share *share_start(struct ff_engine *engine, const char *key,
     o.value_max = 4 * (size_t)options->max_payload_bytes;
   if (o.listener >= 0) s->server = httpd_start(&o, &e);
   if (s->server) return s;
-  warn(options, s->path, o.listener < 0 ? strerror(errno) : e.detail);
+  open_warn(options, "other processes cannot use this store while it is open: %s: %s", s->path,
+            o.listener < 0 ? strerror(errno) : e.detail);
   free(s);
   return NULL;
 }
@@ -82,7 +78,21 @@ void share_stop(struct share *s) {
 enum ff_rc share_join(const char *key, const struct ff_open_options *options,
                       struct client **out, struct ff_error *e) {
   char path[PATH_MAX + 8];
-  if (options->share || !socket_path(key, path, sizeof path))
+  if (!socket_path(key, path, sizeof path))
     return error_set(e, FF_CODE_store_busy, "not shared");
   return client_open_socket(path, options, out, e);
+}
+
+int share_hold_server(const char *path) {
+  enum { PATIENCE_US = 10000000, PAUSE_US = 5000 };
+  char real[PATH_MAX], name[PATH_MAX + 8];
+  if (!realpath(path, real)) return -1;
+  snprintf(name, sizeof name, "%s.users", real);
+  int users = descriptor_above(open(name, O_RDWR | O_CLOEXEC));
+  /* A server that is stopping holds the exclusive lock until it has exited. */
+  int64_t until = clock_monotonic_us() + PATIENCE_US;
+  while (users >= 0 && !os_lock(users, OS_LOCK_SHARED, false) && errno == EWOULDBLOCK &&
+         clock_monotonic_us() < until)
+    usleep(PAUSE_US);
+  return users;
 }

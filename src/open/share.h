@@ -18,5 +18,8 @@ void share_stop(struct share *);
 /* After store_busy: asks the owner. An error stands for an owner that does not share. */
 enum ff_rc share_join(const char *key, const struct ff_open_options *, struct client **,
                       struct ff_error *) MUST_USE;
+/* An SDK's embedded server stops once no process holds a shared lock on FILE.users. Returns a descriptor that holds
+ * that lock until it is closed, or -1 if no SDK has opened the file. */
+int share_hold_server(const char *path);
 
 #endif

@@ -5,9 +5,13 @@
 #include "open/open.h"
 #include "engine/transfer/transfer.h"
 #include "flowfabric/engine.h"
+#include "open/selection.h"
+#include "open/variables.h"
+
+enum { URL_SIZE = PATH_MAX + 16 };
 
 struct transfer_call {
-  char default_url[PATH_MAX + 16];
+  char url[URL_SIZE];
   struct ff_transfer_options options;
   struct ff_transfer_report report;
 };
@@ -32,6 +36,18 @@ static enum ff_rc given(const char *text, const char *field, struct ff_error *er
   return error_field(error, FF_CODE_config, field, "is required");
 }
 
+static enum ff_rc resolve(const char *url, char resolved[URL_SIZE], struct ff_error *error) {
+  struct store_url store;
+  struct arena arena;
+  TRY(variables_reject_misspelled(error));
+  arena_init(&arena);
+  enum ff_rc rc = selection_resolve(url, &arena, &store, error);
+  if (rc == FF_OK && snprintf(resolved, URL_SIZE, "%s", store.url) >= URL_SIZE)
+    rc = error_set(error, FF_CODE_config, "the URL is longer than %d bytes", PATH_MAX);
+  arena_fini(&arena);
+  return rc;
+}
+
 /* Copies read and write the records themselves; a server has no route for that. */
 static enum ff_rc no_server(const char *url, const char *field, struct ff_error *error) {
   if (!client_takes(ff_text(url))) return FF_OK;
@@ -43,27 +59,26 @@ static enum ff_rc no_server(const char *url, const char *field, struct ff_error 
 enum ff_rc ff_move(const char *from, const char *to, const struct ff_transfer_options *options,
                    struct ff_transfer_report *report, struct ff_error *error) {
   struct transfer_call c;
+  char target[URL_SIZE] = "";
   TRY(begin(&c, options, error));
   TRY(given(from, "from", error));
-  TRY(no_server(from, "from", error));
-  if (!c.options.cancel) {
-    TRY(given(to, "to", error));
-    TRY(no_server(to, "to", error));
-  }
-  enum ff_rc rc = engine_move(from, to, &c.options, &c.report, error);
+  TRY(resolve(from, c.url, error));
+  TRY(no_server(c.url, "from", error));
+  if (!c.options.cancel) TRY(given(to, "to", error));
+  if (to && *to) TRY(resolve(to, target, error));
+  if (!c.options.cancel) TRY(no_server(target, "to", error));
+  enum ff_rc rc = engine_move(c.url, to ? target : NULL, &c.options, &c.report, error);
   if (rc == FF_OK) end(&c, report);
   return rc;
 }
 
-/* What copies between a file and a store begin with: *url becomes that of the default file when it was not given. */
+/* What copies between a file and a store begin with: *url becomes the store's own form. */
 static enum ff_rc begin_file(struct transfer_call *c, const struct ff_transfer_options *options,
                              const char *file, const char **url, struct ff_error *error) {
   TRY(begin(c, options, error));
   TRY(given(file, "file", error));
-  if (!*url || !**url) {
-    TRY(open_default_url(c->default_url, sizeof c->default_url, error));
-    *url = c->default_url;
-  }
+  TRY(resolve(*url, c->url, error));
+  *url = c->url;
   return no_server(*url, "url", error);
 }
 
@@ -121,10 +136,12 @@ enum ff_rc ff_import(const char *file, const char *url, const struct ff_transfer
 
 enum ff_rc ff_programs(const char *url, void (*each)(void *user, const struct ff_program *),
                        void *user, struct ff_error *error) {
+  char resolved[URL_SIZE];
   TRY(given(url, "url", error));
-  if (client_takes(ff_text(url)))
+  TRY(resolve(url, resolved, error));
+  if (client_takes(ff_text(resolved)))
     return error_field(error, FF_CODE_config, "url",
                        "the programs that use a store cannot be listed through a server; use the "
                        "store's own URL, as in the server's --store-url (postgres://…)");
-  return engine_programs(url, each, user, error);
+  return engine_programs(resolved, each, user, error);
 }

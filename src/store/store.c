@@ -37,10 +37,6 @@ static const struct {
                {"redis", NULL, &valkey},
                {"rediss", NULL, &valkey}};
 
-#define SCHEMES_ACCEPTED                                                              \
-  "use sqlite:<path>, postgres://<user>@<host>/<database>, valkey://<host>[:<port>], " \
-  "redis://<host>[:<port>], http://<host>:<port> or memory:[<name>]"
-
 static enum ff_rc open_module(const struct module_name *name, struct ff_str url,
                               const struct store_options *options, struct store **out,
                               struct ff_error *e) {
@@ -50,65 +46,14 @@ static enum ff_rc open_module(const struct module_name *name, struct ff_str url,
   return (module->open)(url, options, out, e);
 }
 
-/* HOST:PORT, as other tools take it. */
-static bool is_address(struct ff_str host, struct ff_str port) {
-  uint64_t number;
-  for (size_t i = 0; i < host.len; i++) {
-    char c = host.ptr[i], letter = (char)(c | 32);
-    if (!(letter >= 'a' && letter <= 'z') && !(c >= '0' && c <= '9') && c != '.' && c != '-')
-      return false;
-  }
-  return host.len && parse_u64(port, &number) && number <= UINT16_MAX;
-}
-
-static bool has_any(struct ff_str text, const char *chars) {
-  for (; *chars && text.len; chars++)
-    if (memchr(text.ptr, *chars, text.len)) return true;
-  return false;
-}
-
-/* Suggests what was meant. Anything with parameters or a user may contain a password, so it is not shown. */
-static enum ff_rc reject_without_scheme(struct ff_str url, const char *likely, struct ff_error *e) {
-  if (!url.len || url.len > 200 || has_any(url, "?@="))
-    return error_field(e, FF_CODE_config, "url", "the store URL has no scheme; " SCHEMES_ACCEPTED);
-  return error_field(e, FF_CODE_config, "url",
-                     "the store URL has no scheme (did you mean %s" TEXT_FMT "?); "
-                     SCHEMES_ACCEPTED, likely, TEXT_ARG(url));
-}
-
-/* The part behind the scheme may contain a password, so it is never shown. */
-static enum ff_rc reject_scheme(struct ff_str url, struct ff_str scheme, struct ff_str rest,
-                                struct ff_error *e) {
-  if (is_address(scheme, rest)) return reject_without_scheme(url, "http://", e);
-  if (has_any(scheme, "?@= ")) return reject_without_scheme(url, "", e);
-  int shown = scheme.len < 32 ? (int)scheme.len : 32;
-  const char *plus = shown ? memchr(scheme.ptr, '+', (size_t)shown) : NULL;
-  for (size_t i = 0; plus && i < ARRAY_LEN(schemes); i++)
-    if (text_equal_c(text_of(scheme.ptr, (size_t)(plus - scheme.ptr)), schemes[i].scheme))
-      return error_field(e, FF_CODE_config, "url",
-                         "unknown store scheme `%.*s:`; remove the driver name and use `%s:`",
-                         shown, scheme.ptr, schemes[i].scheme);
-  return error_field(e, FF_CODE_config, "url", "unknown store scheme `%.*s:`; " SCHEMES_ACCEPTED,
-                     shown, scheme.ptr);
-}
-
-/* sqlite:postgres://…, or sqlite://user:password@host. */
-static bool hides_other_url(const char *path) {
-  if (strncmp(path, "//", 2) != 0) return strncmp(path, "file:", 5) != 0 && path_is_url(path);
-  size_t user = strcspn(path + 2, ":/");
-  return path[2 + user] == ':' && strchr(path + 2 + user, '@');
-}
-
+/* The URL comes from store_url_parse. */
 static enum ff_rc open_by_scheme(struct ff_str url, const char *terminated,
                                  const struct store_options *options, struct store **out,
                                  struct ff_error *e) {
   const char *colon = url.len ? memchr(url.ptr, ':', url.len) : NULL;
-  if (!colon) return reject_without_scheme(url, "sqlite:", e);
+  if (!colon) return error_field(e, FF_CODE_config, "url", "the store URL has no scheme");
   struct ff_str scheme = text_of(url.ptr, (size_t)(colon - url.ptr));
   struct ff_str rest = text_of(colon + 1, url.len - scheme.len - 1);
-  if (text_equal_c(scheme, "sqlite") && hides_other_url(terminated + scheme.len + 1))
-    return error_field(e, FF_CODE_config, "url",
-                       "expected the path of a SQLite file, got a URL; " SCHEMES_ACCEPTED);
   for (size_t i = 0; i < ARRAY_LEN(schemes); i++) {
     if (!text_equal_c(scheme, schemes[i].scheme)) continue;
     if (schemes[i].open) return (schemes[i].open)(rest, options, out, e);
@@ -119,16 +64,17 @@ static enum ff_rc open_by_scheme(struct ff_str url, const char *terminated,
                        "a / or ?); %s",
                        URL_ENCODING);
   }
-  return reject_scheme(url, scheme, rest, e);
+  return error_field(e, FF_CODE_config, "url", "the store URL has an unknown scheme");
 }
 
 enum ff_rc store_open(struct ff_str url, const struct store_options *options, struct store **out,
                       struct ff_error *e) {
-  static const struct store_options defaults;
+  struct store_options full = options ? *options : (struct store_options){0};
+  full.dev_mode |= text_equal_c(ff_text(getenv("FF_DEV_MODE")), "1");
   char *terminated = heap_zalloc(url.len + 1);
   if (url.len) memcpy(terminated, url.ptr, url.len);
   *out = NULL;
-  enum ff_rc rc = open_by_scheme(url, terminated, options ? options : &defaults, out, e);
+  enum ff_rc rc = open_by_scheme(url, terminated, &full, out, e);
   free(terminated);
   return rc;
 }

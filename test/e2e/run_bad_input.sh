@@ -60,11 +60,11 @@ bad 20 'field name' '{"command": "true",}'
 # bytes a shell string cannot carry
 printf 'true\necho a\000b\n' >nul.txt
 expect 2 run nul.txt
-has err 'nul.txt:2:7: '
+has err 'nul.txt: line 2 '
 has err NUL
 printf '{"command": "a\377b"}\n' >utf8.txt
 expect 2 run utf8.txt
-has err 'utf8.txt:1:15: '
+has err 'utf8.txt: line 1 is not UTF-8'
 printf '{"command": "a\tb"}\n' >control.txt
 expect 2 run control.txt
 has err 'control.txt:1:15: '

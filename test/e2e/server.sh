@@ -26,7 +26,7 @@ config() {
   equal $? "$want" "exit code of --check-config with $*"
 }
 config 0 FF_LANES=a,b # ID-10
-config 0 FF_ACESS_FILE=access.json
+config 1 FF_ACESS_FILE=access.json
 has err FF_ACESS_FILE
 config 1 FF_LISTEN_ADDR=0.0.0.0:9090 FF_LANES=a,a FF_BACKEND=oracle FF_LOG=loud FF_WORKER_THREADS=0 FF_API_TOKEN="a b" \
   FF_API_TOKEN_HASHES=root:00 FF_CORS_ORIGINS=example.com FF_SHUTDOWN_GRACE_MS=-1
@@ -49,7 +49,7 @@ config 1 FF_STORE_URL=ftp://x
 config 1 FF_STORE_URL=sqlitex
 config 0 FF_STORE_URL=redis://h:1
 config 0 FF_STORE_URL=rediss://h
-config 1 FF_TLS=maybe # CF-4
+config 1 FF_BACKEND=valkey FF_TLS=maybe # CF-4
 config 1 FF_CORS_ORIGINS=
 for setting in FF_RETENTION_MS=7d FF_WAITPOINT_HMAC_SECRET=xyz FF_LEASE_RENEWED_EVENTS=maybe; do
   config 1 $setting
@@ -87,14 +87,10 @@ env_file "FF_API_TOKEN_HASHES=read:$(printf %064d 0)" 0 $public FF_API_TOKEN_HAS
 env_file '\0357\0273\0277FF_API_TOKEN=s3cret\r\n\r\n# a comment\r\nFF_LANES=a#b' 0 $public
 hasnt err env:
 env_file 'FF_LANES=a,a\n' 0 FF_LANES=
-has err 'env:1: FF_LANES is ignored'
-for line in 'FF_SQLITE_PATH=a.db ' 'FF_SQLITE_PATH=a.db # main' 'FF_API_TOKEN="s3cret"' "FF_API_TOKEN=\${s3cret}" \
-  ff_api_token=s3cret FF_LANES=b; do
-  env_file "FF_LANES=a\n$line\n" 0
-  has err "env:2: ${line%=*} "
-done
+env_file "FF_LANES=a\nFF_API_TOKEN=\${TOKEN}s3cret\n" 2
+has err "env:2: \${TOKEN} isn't expanded here"
 env_file '# settings\rFF_API_TOKEN=s3cret\r' 2
-has err 'env:1: the line ends with CR'
+has err 'its lines end with CR'
 env_file '#\0\n\0A\0=\0b\0' 2
 has err UTF-16
 "$FFSERVER" --env-file . --check-config 2>err

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the Go SDK under the race detector. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER build|lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|default_rules|rules|counts|install [ARGS]
+# usage: run.sh FOLDER build|lint|tests|integration|scenarios|[mixed_]programs|sagas|saga_recovery|behavior_tables|default_rules|rules|counts|store_urls|install [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 mkdir -p "$1"
@@ -69,6 +69,9 @@ case $part in
   counts)
     go -C "$sdk" build -o "$folder/counts" "$SOURCE_DIR/bench/counts/drivers/driver.go"
     PYTHONPATH=$SOURCE_DIR/bench python3 -m counts.exact "$folder/counts" ;;
+  store_urls)
+    go -C "$sdk" build -o "$folder/submit" ./internal/submit
+    PYTHONPATH=$SOURCE_DIR/test python3 -m connecting.store_urls "$folder/submit" ;;
   install) "$here/install.sh" ;;
   *) fail "run.sh: unknown part '$part'" ;;
 esac

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests the TypeScript SDK in a copy that all parts share. FF and FFSERVER name the programs.
-# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|default_rules|worker_rules|counts|package|stacks|frameworks|nextjs|orms|ai-releases|docs|release [ARGS]
+# usage: run.sh FOLDER build|lint|tests|loopback|[client_]scenarios|programs|sagas|saga_recovery|behavior_tables|default_rules|worker_rules|counts|store_urls|package|stacks|frameworks|nextjs|orms|ai-releases|docs|release [ARGS]
 set -eu
 SOURCE_DIR=$(cd "$(dirname "$0")/../.." && pwd)
 source=$SOURCE_DIR/sdk/typescript conformance=$SOURCE_DIR/sdk/conformance part=$2
@@ -63,6 +63,7 @@ case $part in
     rm -rf "$SOURCE_DIR/build/npm"
     node scripts/pack.js "$SOURCE_DIR/build/npm" "$@"
     exec python3 "$SOURCE_DIR/test/typescript/package.py" "$SOURCE_DIR/build/npm" ;;
+  store_urls) PYTHONPATH=$SOURCE_DIR/test exec python3 -m connecting.store_urls node "$PWD/out/test/drivers/submit.js" ;;
   package | docs) exec python3 "$SOURCE_DIR/test/typescript/$part.py" "$@" ;;
   stacks | nextjs | orms | ai-releases) exec "$SOURCE_DIR/test/typescript/$part.sh" "$@" ;;
   *) echo "run.sh: unknown part '$part'" >&2; exit 2 ;;

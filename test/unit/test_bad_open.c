@@ -68,16 +68,13 @@ static void refused(const char *url, enum ff_code code, const char *cause) {
 
 static void unknown_schemes(void **state) {
   (void)state;
-  static const char *const urls[] = {"nonsense",           "mysql://host",  "SQLITE:x.db",
-                                     "mongodb://u:p@h/d", "ftp://h",
-                                     ":memory:",           "/tmp/x.db"};
+  static const char *const urls[] = {
+      "mysql://host", "SQLITE:x.db", "mongodb://u:p@h/d", "ftp://h", ""};
   for (size_t i = 0; i < ARRAY_LEN(urls); i++) {
-    refused(urls[i], FF_CODE_config, "; use sqlite:<path>, postgres:");
+    refused(urls[i], FF_CODE_config, "; use a file name such as shop.db, or a sqlite:");
     assert_string_equal(error.field, "url");
     assert_null(strstr(error.detail, "u:p")); /* a password is never shown */
   }
-  refused("/tmp/x.db", FF_CODE_config, "did you mean sqlite:/tmp/x.db?");
-  refused("x.db", FF_CODE_config, "did you mean sqlite:x.db?");
   refused("localhost:9090", FF_CODE_config, "did you mean http://localhost:9090?");
   refused("127.0.0.1:9090", FF_CODE_config, "did you mean http://127.0.0.1:9090?");
   char *url = calloc(1, PATH_MAX + 100);
@@ -414,7 +411,6 @@ static void nowhere_to_put_the_default_file(void **state) {
     unsetenv(names[i]);
   }
   refused(NULL, FF_CODE_config, "FF_DATA_DIR");
-  refused("", FF_CODE_config, "FF_DATA_DIR");
   bad_write(&files, "file", "x", 1);
   setenv("FF_DATA_DIR", bad_path(&files, "file"), 1);
   refused(NULL, FF_CODE_transport, "/file");

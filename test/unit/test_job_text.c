@@ -1,5 +1,5 @@
 /*
- * The text of job files: where shell commands end, and how other encodings and line endings are read.
+ * The text of job files: where shell commands end.
  *
  * The files under test are included, because the program exports nothing.
  */
@@ -17,7 +17,6 @@
 #include "cli/run/bashism.c"
 #include "cli/run/shell.c"
 #include "cli/output/text.c"
-#include "cli/input/text_file.c"
 
 void *cli_alloc(size_t size) { return malloc(size ? size : 1); }
 char *cli_copy(const char *text, size_t len) { return strndup(text, len); }
@@ -127,46 +126,11 @@ static void test_wrong_commands(void **state) {
   assert_true(shell_text("cat <<E\na", 9, &problem) && shell_text("echo \\", 6, &problem));
 }
 
-static void check_decoded(const char *bytes, size_t len, const char *wanted) {
-  char *data = malloc(len + 1);
-  memcpy(data, bytes, len);
-  const char *problem = cli_text_decode(&data, &len);
-  if (!wanted) assert_non_null(problem);
-  else if (problem || len != strlen(wanted) || strcmp(data, wanted) != 0)
-    fail_msg("%s, not %s", problem ? problem : data, wanted);
-  free(data);
-}
-#define CHECK(bytes, wanted) check_decoded(bytes, sizeof(bytes) - 1, wanted)
-
-static void test_editors(void **state) {
-  (void)state;
-  CHECK("", "");
-  CHECK("a\nb", "a\nb");
-  CHECK("a\r\nb\r\r\nc\rd\r", "a\nb\r\nc\rd");
-  CHECK("a\rb\r", "a\nb\n");
-  CHECK(
-      "\xef\xbb\xbf"
-      "a",
-      "a");
-  CHECK(
-      "\xff\xfe"
-      "a\0\r\0\n\0\xe9\0\xac\x20\x3d\xd8\x00\xde",
-      "a\n\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80");
-  CHECK("\xfe\xff\0a\x20\xac", "a\xe2\x82\xac");
-  CHECK(
-      "\xff\xfe"
-      "a",
-      NULL);
-  CHECK("\xff\xfe\x3d\xd8", NULL);
-  CHECK("\xff\xfe\x00\xde", NULL);
-}
-
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(test_long_commands),
       cmocka_unit_test(test_short_commands),
       cmocka_unit_test(test_wrong_commands),
-      cmocka_unit_test(test_editors),
   };
   return cmocka_run_group_tests_name("job_text", tests, NULL, NULL);
 }

@@ -320,9 +320,8 @@ static int set_object(struct call *call, const struct ff_operation *op, void *va
 static int set_standard_input(struct call *call, const struct ff_operation *op, void *values) {
   char *data;
   size_t size;
-  if (!cli_read_file("-", STDIN_MAX_BYTES, &data, &size))
-    return cli_usage(call->cli, "cannot read standard input: %s",
-                     errno == EFBIG ? "it exceeds the limit of 64 MiB" : strerror(errno));
+  const char *problem = cli_read_text("-", STDIN_MAX_BYTES, &data, &size);
+  if (problem) return cli_usage(call->cli, "cannot read standard input: %s", problem);
   char *text = arena_zalloc(&call->arena, size + 1); /* values point into it */
   memcpy(text, data, size);
   free(data);

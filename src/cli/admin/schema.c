@@ -192,20 +192,6 @@ static int upgrade_unless_shared(struct cli *cli) {
   return cli_fail(cli, &error);
 }
 
-/* A migration job usually has the server's environment, and must not create a SQLite file. */
-static void fall_back_to_server_store(struct cli *cli) {
-  const char *url = getenv("FF_STORE_URL");
-  if (cli->url || !url || !*url) return;
-  if (cli_has_default_store()) {
-    cli_note(cli,
-             "ff: note: FF_STORE_URL is ignored because a default store exists; set FF_URL "
-             "to select another store");
-    return;
-  }
-  cli->url = url;
-  cli->url_from = CLI_URL_ENVIRONMENT;
-}
-
 static int run_schema(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
   bool only_check = false, upgrades = false, force = false;
@@ -224,7 +210,6 @@ static int run_schema(struct cli *cli, int argc, char **argv) {
   if (upgrades && only_check)
     return cli_usage(cli, "schema upgrade cannot be combined with --check");
   if (force && !upgrades) return cli_usage(cli, "--force applies only to schema upgrade");
-  fall_back_to_server_store(cli);
   int code = force        ? cli_open_upgrade(cli)
              : upgrades   ? upgrade_unless_shared(cli)
              : only_check ? cli_open(cli, CLI_WATCH)
@@ -257,9 +242,6 @@ const struct cli_verb cli_verb_schema = {
         "afterwards. While older engines are connected, the command applies only the\n"
         "compatible changes. It then exits with 5 if upgraded engines are connected too,\n"
         "because the rollout is unfinished, and otherwise with 0.\n"
-        "\n"
-        "If you select no store and no default store exists, the command uses the\n"
-        "server's variable FF_STORE_URL.\n"
         "\n"
         "Exits with 5 if this version of ff is incompatible with the schema. The error\n"
         "message explains what to do.",

@@ -7,7 +7,9 @@
  */
 #include "cli/args.h"
 #include "base/net/password.h"
+#include "base/net/store_url.h"
 #include "base/os/os.h"
+#include "open/open.h"
 #include "store.h"
 
 #include <errno.h>
@@ -21,24 +23,21 @@ enum { WRITE_PATIENCE_MS = 5000, WRITE_PAUSE_MS = 50 };
 enum { ANSWER_MIN_MS = 1000, ANSWER_MAX_MS = 30000 };
 enum { TABLES_PATIENCE_MS = 1000, TABLES_PAUSE_MS = 20 };
 
-static bool is_memory(const char *path, size_t len) {
-  return len == 8 && memcmp(path, ":memory:", 8) == 0;
-}
-
 bool cli_store_is_memory(const struct cli *cli) {
   return cli->url && (strncmp(cli->url, "memory:", 7) == 0 ||
                       strncmp(cli->url, "sqlite::memory:", 15) == 0);
 }
 
 bool cli_store_path(const struct cli *cli, char *out, size_t out_size) {
-  if (!cli->url || strncmp(cli->url, "sqlite:?", 8) == 0) return cli_default_file(out, out_size);
-  if (strncmp(cli->url, "sqlite:", 7) != 0) return false;
-  const char *path = cli->url + 7;
-  size_t len = strcspn(path, "?");
-  if (!len || is_memory(path, len) || len >= out_size) return false;
-  memcpy(out, path, len);
-  out[len] = '\0';
-  return true;
+  struct store_url store = {.path = ""};
+  struct arena arena;
+  arena_init(&arena);
+  bool is_file = (!cli->url || store_url_parse(cli->url, &arena, &store, NULL) == FF_OK) &&
+                 store.path &&
+                 (*store.path ? (size_t)snprintf(out, out_size, "%s", store.path) < out_size
+                              : cli_default_file(out, out_size));
+  arena_fini(&arena);
+  return is_file;
 }
 
 const char *cli_url_shown(const struct cli *cli, char *out, size_t out_size) {
@@ -71,8 +70,8 @@ static bool begins(const char *text, const char *with) {
  * what a verb waits for comes on top, and `wait --timeout 0` is a question that needs its answer. Else NULL. */
 static char *patient_url(const struct cli *cli, const char *url) {
   if (!url || cli->timeout_ms < 0 || strstr(url, "timeout_ms=")) return NULL;
-  bool postgres = begins(url, "postgres://") || begins(url, "postgresql://");
-  bool valkey = begins(url, "valkey") || begins(url, "redis");
+  bool postgres = begins(url, "postgres://");
+  bool valkey = begins(url, "valkey");
   if (!postgres && !valkey && !begins(url, "http:") && !begins(url, "https:")) return NULL;
   int64_t ms = cli->timeout_ms < ANSWER_MIN_MS ? ANSWER_MIN_MS : cli->timeout_ms;
   if (ms > ANSWER_MAX_MS) ms = ANSWER_MAX_MS;
@@ -94,6 +93,7 @@ const char *cli_timed_url(const struct cli *cli, const char *url) {
   static unsigned turn;
   char **timed = &kept[turn++ % CLI_COUNT(kept)];
   free(*timed);
+  url = cli_plain_url(url);
   *timed = patient_url(cli, url);
   return *timed ? *timed : url;
 }
@@ -303,6 +303,7 @@ int cli_open_of(struct cli *cli, enum cli_access how, const char *id) {
 
 int cli_open_worker(struct cli *cli, const struct ff_open_options *options) {
   struct ff_error error = {0};
+  open_require_ownership();
   cli_choose_store(cli, NULL, CLI_TO_WRITE);
   enum ff_rc rc = open_owner(cli, options, WRITE_PATIENCE_MS, &error);
   return rc == FF_OK ? CLI_OK : not_opened(cli, &error);
@@ -310,23 +311,10 @@ int cli_open_worker(struct cli *cli, const struct ff_open_options *options) {
 
 int cli_open_beside(struct cli *cli) {
   struct ff_error error = {0};
-  struct ff_open_options owner = FF_OPEN_OPTIONS_INIT, client = FF_OPEN_OPTIONS_INIT;
-  int64_t until = cli_monotonic_ms() + WRITE_PATIENCE_MS;
-  owner.share = true;
+  struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
+  options.share = true;
   cli_choose_store(cli, NULL, CLI_TO_WRITE);
-  if (cli->url && strcmp(cli->url, CLI_RUN_URL) == 0) (void)cli_make_own_store();
-  owner.api_token = client.api_token = cli->token;
-  for (;;) {
-    if (ff_open(cli->url, &owner, &cli->engine, &error) == FF_OK) break;
-    if (error.code != FF_CODE_store_busy) return not_opened(cli, &error);
-    cli->joined = ff_open(cli->url, &client, &cli->engine, &error) == FF_OK;
-    if (cli->joined) break;
-    if (error.code != FF_CODE_store_busy || cli_monotonic_ms() >= until)
-      return not_opened(cli, &error);
-    cli_sleep_ms(WRITE_PAUSE_MS);
-  }
-  cli_name_default_store(cli);
-  return CLI_OK;
+  return open_owner(cli, &options, 0, &error) == FF_OK ? CLI_OK : not_opened(cli, &error);
 }
 
 void cli_close(struct cli *cli) {

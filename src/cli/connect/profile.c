@@ -10,7 +10,7 @@
 #include "cli/args.h"
 #include "base/os/file.h"
 #include "cli/run/file.h"
-#include "cli/input/text_file.h"
+#include "base/text_file.h"
 #include "cli/input/yaml.h"
 
 #include <errno.h>
@@ -39,7 +39,7 @@ static int read_private(const char *path, size_t limit, char **data, size_t *siz
   if (fd < 0 && errno == ENOENT) return CLI_MISSING;
   const char *why = fd < 0 || fstat(fd, &about) != 0 ? strerror(errno) : distrust(&about);
   if (!why && !cli_read_fd(fd, limit, data, size)) why = strerror(errno);
-  else if (!why) why = cli_text_decode(data, size);
+  else if (!why) why = text_file_decode(data, size);
   if (fd >= 0) close(fd);
   return why ? cli_error(CLI_USAGE, "config: cannot use %s: %s", path, why) : CLI_OK;
 }
@@ -195,7 +195,10 @@ static int take(struct cli *cli, const struct cli_profile *profile) {
 
 int cli_profile_take(struct cli *cli) {
   const char *name = cli->profile ? cli->profile : getenv("FF_PROFILE");
-  if (cli->profiles || !cli->verb || cli->verb->storeless || !name || !*name) return CLI_OK;
+  if (cli->profiles || !cli->verb || cli->verb->storeless || !name) return CLI_OK;
+  if (!*name && (cli->profile || !cli->url))
+    return cli_usage(cli, "%s is empty; name a profile", cli->profile ? "--profile" : "FF_PROFILE");
+  if (!*name) return CLI_OK;
   cli->profiles = cli_alloc(sizeof(*cli->profiles));
   *cli->profiles = (struct cli_profiles){0};
   int code = cli_profiles_load(cli->profiles);

@@ -1,6 +1,7 @@
 /*
- * Chooses the store for a command that names none. In order: the store that `ff dev` serves in this directory, the
- * directory's own store (created by `ff run` and `ff dev`), and the default file.
+ * Chooses the store for a command that names none. In order: the store that a server's variables select, the store
+ * that `ff dev` serves in this directory, the directory's own store (created by `ff run` and `ff dev`), and the default
+ * file.
  *
  * Stores that `ff dev` serves elsewhere, and the store of a parent directory, are only mentioned.
  */
@@ -8,6 +9,8 @@
 
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "open/selection.h"
+#include "open/variables.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -29,18 +32,41 @@ struct stores {
   char elsewhere[STORES_MAX - 3][URL_MAX];
 };
 
+/* ---- stores that are named ---- */
+
+static struct arena urls; /* cli->url points into this until the program exits */
+
+const char *cli_plain_url(const char *url) {
+  struct store_url store;
+  return url && store_url_parse(url, &urls, &store, NULL) == FF_OK ? store.url : url;
+}
+
+int cli_check_named_store(struct cli *cli) {
+  struct selection selection;
+  struct ff_error error;
+  if (!cli->verb || cli->verb->storeless) return CLI_OK;
+  if (variables_reject_misspelled(&error) != FF_OK) return cli_fail(cli, &error);
+  if (cli->url && !*cli->url && cli->url_from == CLI_URL_OPTION)
+    return cli_usage(cli, "--url is empty; pass the URL of a store or a server");
+  enum ff_rc rc = cli->url && *cli->url
+                      ? store_url_parse(cli->url, &urls, &selection.store, &error)
+                      : selection_read(SELECTION_CLIENT, &urls, &selection, &error);
+  if (rc != FF_OK) return cli_fail(cli, &error);
+  if (cli->url) cli->url = selection.store.url;
+  return CLI_OK;
+}
+
+/* The variable is NULL if they select nothing. cli_check_named_store has reported any error. */
+static struct selection read_server_variables(void) {
+  struct selection selection;
+  if (selection_read(SELECTION_CLIENT, &urls, &selection, NULL) != FF_OK) selection.variable = NULL;
+  return selection;
+}
+
 /* ---- the default file ---- */
 
 bool cli_default_file(char *out, size_t out_size) {
-  const char *own = getenv("FF_DATA_DIR"), *state = getenv("XDG_STATE_HOME"),
-             *home = getenv("HOME");
-  int len;
-  if (own && *own) len = snprintf(out, out_size, "%s/flowfabric.db", own);
-  else if (state && *state) len = snprintf(out, out_size, "%s/flowfabric/flowfabric.db", state);
-  else if (home && *home)
-    len = snprintf(out, out_size, "%s/.local/state/flowfabric/flowfabric.db", home);
-  else return false;
-  return len > 0 && (size_t)len < out_size;
+  return selection_default_path(out, out_size, NULL) == FF_OK;
 }
 
 void cli_name_default_store(struct cli *cli) {
@@ -169,12 +195,6 @@ static void find_stores(struct stores *s) {
   cli_each_served(add_elsewhere, s);
 }
 
-bool cli_has_default_store(void) {
-  struct stores s;
-  find_stores(&s);
-  return s.here > 0;
-}
-
 /* Opens the store with CLI_READ, which is necessary to read the file after a crash. */
 static bool store_has_id(const char *url, const char *id) {
   struct cli look = {.url = url, .quiet = true, .timeout_ms = -1, .token = (char[]){""}};
@@ -258,6 +278,17 @@ void cli_choose_store(struct cli *cli, const char *id, enum cli_choice choice) {
   static struct stores s; /* cli->url points into this until the program exits */
   if (cli->url) return;
   find_stores(&s);
+  struct selection selection = read_server_variables();
+  if (selection.variable) {
+    struct ff_error error;
+    const char *local = s.here ? file_of(s.urls[0]) : NULL;
+    /* `ff dev` only asks which store other commands would find. */
+    if (cli->verb && local && selection_check_file(&selection, local, &error) != FF_OK)
+      exit(cli_fail(cli, &error));
+    cli->url = selection.store.url;
+    cli->url_from = CLI_URL_ENVIRONMENT;
+    return;
+  }
   bool found = false;
   if (s.here) cli->url = s.urls[id ? find_store_with_id(cli, &s, id, &found) : 0];
   else if (!can_have_default_file()) cli->url = CLI_RUN_URL;
@@ -270,10 +301,14 @@ void cli_choose_store(struct cli *cli, const char *id, enum cli_choice choice) {
 void cli_choose_run_store(struct cli *cli) {
   static char store[URL_MAX], server[URL_MAX]; /* must live until the program exits */
   if (cli->url) return;
+  /* The file's progress is in this store, so a server's variables don't apply. Suggested commands must then name it. */
+  bool has_other_store = read_server_variables().variable;
+  if (has_other_store) cli->url_from = CLI_URL_OPTION;
   if (cli_find_served(store, server) && strcmp(store, CLI_RUN_URL) == 0) {
     cli->url = server;
     set_token(cli, cli_served_token());
     return;
   }
   cli->url = cli_own_store();
+  if (has_other_store) cli_name_default_store(cli);
 }

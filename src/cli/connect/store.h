@@ -10,8 +10,6 @@
 bool cli_default_file(char *out, size_t out_size);
 /* Sets cli->url to the default file, after that file was opened. */
 void cli_name_default_store(struct cli *cli);
-/* Whether a command without a URL would use an existing store instead of creating one. */
-bool cli_has_default_store(void);
 /* The store for this directory's runs. NULL if nothing can be stored here, which selects the default file. */
 const char *cli_own_store(void);
 /* Creates the directory for this directory's own store, with a .gitignore. Returns 0 or an errno value. */

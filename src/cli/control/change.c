@@ -213,8 +213,8 @@ static bool collect(void *user, const struct ff_execution *execution) {
 static int read_ids(struct change *change) {
   char *text, *rest;
   size_t size;
-  if (!cli_read_file("-", STDIN_MAX_BYTES, &text, &size))
-    return cli_error(CLI_USAGE, "cannot read run IDs from standard input: %s", strerror(errno));
+  const char *problem = cli_read_text("-", STDIN_MAX_BYTES, &text, &size);
+  if (problem) return cli_error(CLI_USAGE, "cannot read run IDs from standard input: %s", problem);
   for (char *id = strtok_r(text, " \t\r\n", &rest); id; id = strtok_r(NULL, " \t\r\n", &rest))
     add_id(change, id);
   free(text);

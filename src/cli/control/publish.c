@@ -3,7 +3,6 @@
  */
 #include "base/json/json.h"
 #include "cli/args.h"
-#include "cli/input/text_file.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
 
@@ -17,33 +16,18 @@ static const struct cli_option options[] = {
     {NULL, 0, NULL, NULL},
 };
 
-static bool is_json(const char *text, size_t size, struct json_error *problem) {
+static void warn_about_invalid_json(const char *value, size_t size) {
   struct arena arena = {0};
-  const struct json *root = NULL;
-  bool is_valid = json_parse_last_wins(text_of(text, size), &arena, &root, problem);
-  arena_fini(&arena);
-  return is_valid;
-}
-
-/* Converts JSON with a byte order mark to plain UTF-8. Any other value keeps its bytes. */
-static void normalize_json(char **value, size_t *size) {
   struct json_error problem;
-  if (is_json(*value, *size, &problem)) return;
-  size_t len = *size;
-  char *text = cli_copy(*value, len);
-  if (!cli_text_decode(&text, &len) && is_json(text, len, &problem)) {
-    free(*value);
-    *value = text;
-    *size = len;
-    return;
-  }
-  char first = text[strspn(text, " \t\r\n")];
-  if (first == '{' || first == '[')
+  const struct json *root = NULL;
+  char first = value[strspn(value, " \t\r\n")];
+  if ((first == '{' || first == '[') &&
+      !json_parse_last_wins(text_of(value, size), &arena, &root, &problem))
     cli_error(CLI_OK,
               "warning: the value is not valid JSON (%s at byte %zu), so receivers will not get an "
               "object or array",
               problem.message, problem.offset + 1);
-  free(text);
+  arena_fini(&arena);
 }
 
 static int publish(struct cli *cli, const struct ff_publish_event_args *call) {
@@ -75,7 +59,7 @@ static int run_publish(struct cli *cli, int argc, char **argv) {
     return cli_usage(cli, "publish expects an event name, and optionally a value");
   if (args.word_count == 2)
     code = cli_read_value(cli, "the value", args.words[1], &value, &call.value.len);
-  if (code == CLI_OK && value) normalize_json(&value, &call.value.len);
+  if (code == CLI_OK && value) warn_about_invalid_json(value, call.value.len);
   call.name = ff_text(args.words[0]);
   call.value.ptr = value;
   if (code == CLI_OK) code = publish(cli, &call);

@@ -113,8 +113,8 @@ static int read_token(struct cli *cli, const char *id, const char *waitpoint, ch
 /* A first line of a file, of standard input for "-"; free it. */
 static int read_line(const char *what, const char *path, char **out) {
   size_t size;
-  if (!cli_read_file(path, 4096, out, &size))
-    return cli_error(CLI_USAGE, "cannot read the %s from %s: %s", what, path, strerror(errno));
+  const char *problem = cli_read_text(path, 4096, out, &size);
+  if (problem) return cli_error(CLI_USAGE, "cannot read the %s from %s: %s", what, path, problem);
   (*out)[strcspn(*out, "\r\n")] = '\0';
   return CLI_OK;
 }

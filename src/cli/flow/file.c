@@ -7,7 +7,7 @@
 
 #include "cli/args.h"
 #include "cli/run/place.h"
-#include "cli/input/text_file.h"
+#include "base/text_file.h"
 #include "cli/input/yaml.h"
 
 #include <errno.h>
@@ -303,7 +303,7 @@ int flow_file_load(struct cli *cli, const char *name, const char *key, struct in
   file->known_path = run_place_find(cli, file->path, "flow", key);
   run_file_lanes(file, "flow", key);
   file->hash = run_hash(file->data, file->size);
-  const char *problem = cli_text_decode(&file->data, &file->size);
+  const char *problem = text_file_decode(&file->data, &file->size);
   if (problem) return cli_error(CLI_USAGE, "config: cannot read %s: %s", name, problem);
   struct run_reader reader = {.file = file, .text = file->data, .len = file->size, .shell = shell};
   flow_file_read(&reader, is_json(name), plan);

@@ -3,6 +3,7 @@
  *
  * Parsers answer false and say nothing: the caller knows the argument's name.
  */
+#include "base/text_file.h"
 #include "cli/args.h"
 
 #include <errno.h>
@@ -205,17 +206,14 @@ bool cli_read_file(const char *path, size_t limit, char **data, size_t *size) {
   return ok;
 }
 
-int cli_read_value(const struct cli *cli, const char *what, const char *text, char **data,
-                   size_t *size) {
-  bool from_file = text[0] == '@';
-  if (!from_file && strcmp(text, "-") != 0) {
-    *size = strlen(text);
-    *data = cli_copy(text, *size);
-    return CLI_OK;
+const char *cli_read_text(const char *path, size_t limit, char **text, size_t *size) {
+  static char too_large[64];
+  if (!cli_read_file(path, limit, text, size)) {
+    snprintf(too_large, sizeof too_large, "it exceeds the limit of %zu %s",
+             limit >> 20 ? limit >> 20 : limit, limit >> 20 ? "MiB" : "bytes");
+    return errno == EFBIG ? too_large : strerror(errno);
   }
-  if (cli_read_file(from_file ? text + 1 : "-", 64u << 20, data, size)) return CLI_OK;
-  return cli_usage(cli, "cannot read %s from %s: %s", what, from_file ? text + 1 : "standard input",
-                   errno == EFBIG ? "it exceeds the limit of 64 MiB; store the data elsewhere and "
-                                    "pass a reference to it"
-                                  : strerror(errno));
+  const char *problem = text_file_decode(text, size);
+  if (problem) free(*text), *text = NULL;
+  return problem;
 }

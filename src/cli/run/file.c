@@ -11,7 +11,7 @@
 #include "interpreter.h"
 #include "place.h"
 #include "shell.h"
-#include "cli/input/text_file.h"
+#include "base/text_file.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -284,9 +284,6 @@ void run_file_add(struct run_file *file, const struct run_job *job) {
 }
 
 static bool check_text(struct run_reader *line) {
-  const char *nul = memchr(line->text, 0, line->len);
-  if (nul) return run_wrong(line, (size_t)(nul - line->text),
-                            "found a NUL byte; the file must be UTF-8 text");
   return line->len <= RUN_LINE_MAX ||
          run_wrong(line, RUN_LINE_MAX, "the command is longer than 1 MiB; move it to a script "
                                        "file");
@@ -331,7 +328,7 @@ int run_reader_end(const struct run_reader *line) {
 
 static int take_lines(struct run_file *file, struct interpreter *shell) {
   struct run_reader line = {.file = file, .number = 1, .shell = shell};
-  const char *problem = cli_text_decode(&file->data, &file->size);
+  const char *problem = text_file_decode(&file->data, &file->size);
   if (problem) return cli_error(CLI_USAGE, "config: cannot read %s: %s", file->name, problem);
   const char *at = file->data, *end = file->data + file->size;
   for (bool more = true; more && at < end;) {

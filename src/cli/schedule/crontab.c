@@ -229,11 +229,10 @@ struct ff_put_schedule_args *crontab_read(struct run_reader *reader,
                                           size_t *count) {
   struct crontab tab = {.reader = reader, .defaults = *defaults, .assignments = ""};
   struct ff_str text = {reader->text, reader->len}, line, name, value;
-  const char *nul = memchr(text.ptr, 0, text.len), *path = reader->file->path;
+  const char *path = reader->file->path;
   size_t lines = 0;
   for (struct ff_str rest = text; next_line(&rest, &line);) lines++;
-  if (nul) run_wrong(reader, offset_of(&tab, nul), "found a NUL byte; the file must be UTF-8 text");
-  else if (strcmp(path, "/etc/crontab") == 0 || strstr(path, "/etc/cron.d/"))
+  if (strcmp(path, "/etc/crontab") == 0 || strstr(path, "/etc/cron.d/"))
     run_wrong(reader, 0,
               "a system crontab names a user before each command, which is not supported; copy "
               "the lines to another file and remove the user names");

@@ -11,7 +11,7 @@
 #include "cli/operation.h"
 #include "cli/output/out.h"
 #include "cli/run/interpreter.h"
-#include "cli/input/text_file.h"
+#include "base/text_file.h"
 #include "cli/input/yaml.h"
 #include "crontab.h"
 
@@ -233,16 +233,6 @@ static int read_file(const struct cli *cli, struct run_file *file,
   return run_reader_end(&reader);
 }
 
-/* Cron uses the machine's time zone, which a store shared by several machines cannot know. */
-static void note_default_zone(const struct cli *cli, const struct plan *plan) {
-  size_t with_zone = 0;
-  while (with_zone < plan->count && plan->items[with_zone].zone.len) with_zone++;
-  if (with_zone < plan->count)
-    cli_note(cli,
-             "ff: note: the crontab's times are read as UTC; use --zone or CRON_TZ to change "
-             "the time zone");
-}
-
 int cli_schedule_apply(struct cli *cli, const char *name,
                        const struct ff_put_schedule_args *options) {
   struct run_file file = {.name = name};
@@ -252,13 +242,12 @@ int cli_schedule_apply(struct cli *cli, const char *name,
   if (!cli_read_file(file.path, FLOW_FILE_MAX, &file.data, &file.size))
     code = cli_error(CLI_USAGE, "config: cannot read %s: %s", name,
                      errno == EFBIG ? "the file is larger than 1 MiB" : strerror(errno));
-  const char *problem = code == CLI_OK ? cli_text_decode(&file.data, &file.size) : NULL;
+  const char *problem = code == CLI_OK ? text_file_decode(&file.data, &file.size) : NULL;
   if (problem) code = cli_error(CLI_USAGE, "config: cannot read %s: %s", name, problem);
   if (code == CLI_OK) code = read_file(cli, &file, options, &plan);
   if (code == CLI_OK && options->execution_kind.len)
     code = crontab_match_stored(cli, &file.arena, plan.source, plan.items, plan.count);
   if (code == CLI_OK) code = bring_in_line(cli, &plan);
-  if (code == CLI_OK && options->execution_kind.len) note_default_zone(cli, &plan);
   run_file_fini(&file);
   return code;
 }

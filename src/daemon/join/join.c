@@ -9,6 +9,7 @@
 #include "base/os/embedding.h"
 #include "base/os/socket.h"
 #include "client/client.h"
+#include "daemon/join/crash_log.h"
 #include "daemon/join/system.h"
 #include "daemon/join/target.h"
 
@@ -131,13 +132,14 @@ static bool migrate_database(struct arena *arena, const struct join_target *t,
 
 /* The users of an older server notice nothing, because their next calls reach its replacement. */
 static bool ensure_server(struct arena *arena, const struct join_target *t, bool is_subcommand,
-                          struct join_failure *failure) {
+                          bool *found_crash, struct join_failure *failure) {
   int turn = join_lock(t->users, false) < 0 ? -1 : join_lock(t->log, true);
   if (turn < 0) {
     *failure = join_lock_failure(arena, t);
     return false;
   }
   bool is_running = is_listening(t->socket);
+  *found_crash = !is_running && crash_log_save(arena, t);
   if (is_running && is_older_server(arena, t->socket)) {
     if (!migrate_database(arena, t, failure)) {
       close(turn);
@@ -185,7 +187,6 @@ static void append_address(struct arena *arena, struct buffer *out, const struct
                            const struct local_address *address) {
   char alias[SOCKET_ADDRESS_SIZE];
   append_field(out, "name", t->name);
-  if (t->warning) append_field(out, "warning", t->warning);
   if (os_is_portable()) {
     append_field(out, "url", arena_printf(arena, "http://127.0.0.1:%u", address->port).ptr);
     append_field(out, "token", address->token);
@@ -206,12 +207,14 @@ int join_run(const char *store, bool is_subcommand) {
   arena_init(&arena);
   buffer_init(&line);
   buffer_append_char(&line, '{');
-  store = arena_printf(&arena, "%s", store).ptr; /* it is in the environment, which changes */
+  bool found_crash = false;
   bool joined = join_target_find(&arena, store, &t, &failure) &&
-                ensure_server(&arena, &t, is_subcommand, &failure) &&
+                ensure_server(&arena, &t, is_subcommand, &found_crash, &failure) &&
                 find_address(&arena, &t, &address, &failure);
   if (joined) append_address(&arena, &line, &t, &address);
   else append_failure(&line, &failure);
+  if (found_crash || (joined && crash_log_is_recent(&t)))
+    append_field(&line, "warning", crash_log_warning(&arena, &t));
   /* An application that handles Ctrl-C or SIGTERM needs its server while it drains. */
   if (joined && !isatty(STDIN_FILENO)) os_ignore_group_signals();
   printf("%s}\n", line.ptr);

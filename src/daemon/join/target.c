@@ -1,12 +1,12 @@
 /*
- * See target.h. The file names are those of the Python and Rust SDKs, so all of them find the same server.
+ * See target.h. The file names must not change, because the previous release looks for the same server.
  */
 #include "daemon/join/target.h"
 
-#include "base/net/password.h"
-#include "daemon/database_url.h"
 #include "daemon/join/salted_name.h"
 #include "daemon/join/system.h"
+#include "open/selection.h"
+#include "open/variables.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -29,6 +29,7 @@ static void name_files(struct arena *arena, const char *base, struct join_target
   t->socket = arena_printf(arena, "%s.sock", base).ptr;
   t->users = arena_printf(arena, "%s.users", base).ptr;
   t->log = arena_printf(arena, "%s.log", base).ptr;
+  t->crash_log = arena_printf(arena, "%s.crash.log", base).ptr;
 }
 
 /* ---- databases and memory ---- */
@@ -70,47 +71,11 @@ static bool name_private_files(struct arena *arena, struct join_target *t) {
 
 /* ---- files ---- */
 
-/* Includes HOST:PORT and connection strings, whose passwords would otherwise become part of a file name. */
-static bool is_meant_as_url(const char *store) {
-  static const char *const prefixes[] = {
-      "sqlite:", "memory:", ":memory:", "file:", "valkey:", "postgresql:", "postgres:", "redis:"};
-  char stripped[4096];
-  for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
-    if (strncmp(store, prefixes[i], strlen(prefixes[i])) == 0) return true;
-  if (strstr(store, "://")) return true;
-  if (access(store, F_OK) == 0) return false;
-  const char *colon = strchr(store, ':');
-  bool starts_with_host = colon && strcspn(store, "/\\") > (size_t)(colon - store) && colon[1] &&
-                          colon[1] != '/' && colon[1] != '\\';
-  if (starts_with_host && (!colon[1 + strspn(colon + 1, "0123456789")] || strchr(colon, '@')))
-    return true;
-  int len = snprintf(stripped, sizeof stripped, "%s", store);
-  password_strip_message(stripped);
-  return len < (int)sizeof stripped && strcmp(stripped, store) != 0;
-}
-
-/* A `?` would start the parameters, and only the form `file:` can escape it. */
-static const char *sqlite_url(struct arena *arena, const char *path) {
-  if (!strchr(path, '?')) return arena_printf(arena, "sqlite:%s", path).ptr;
-  char *escaped = arena_zalloc(arena, 3 * strlen(path) + 1), *end = escaped;
-  for (; *path; path++) {
-    if (*path == '?' || *path == '%') end += snprintf(end, 4, "%%%02X", *path);
-    else *end++ = *path;
-  }
-  return arena_printf(arena, "sqlite:file:%s", escaped).ptr;
-}
-
-static bool find_file(struct arena *arena, const char *store, struct join_target *t,
+static bool find_file(struct arena *arena, const struct store_url *store, struct join_target *t,
                       struct join_failure *failure) {
   struct stat found;
-  if (!*store || is_meant_as_url(store)) {
-    *failure = config_failure(TEXT_LIT("the store is not a file name or a supported URL"),
-                              "pass a file name such as shop.db, a postgres:// or valkey:// URL, "
-                              "or the http(s):// URL of an ff-server");
-    return false;
-  }
-  const char *path = join_real_path(arena, store); /* the socket is not next to a link */
-  *t = (struct join_target){JOIN_FILE, .name = path ? path : store};
+  const char *path = join_real_path(arena, store->path); /* the socket is not next to a link */
+  *t = (struct join_target){JOIN_FILE, .name = path ? path : store->path};
   if (!path) {
     *failure = join_lock_failure(arena, t);
   } else if (stat(path, &found) == 0 && S_ISDIR(found.st_mode)) {
@@ -121,46 +86,42 @@ static bool find_file(struct arena *arena, const char *store, struct join_target
         arena_printf(arena, "the file name of %s is %zu bytes long, and the limit is %d", path,
                      strlen(strrchr(path, '/') + 1), NAME_MAX_BYTES),
         "use a shorter name");
+  } else if (strstr(store->query, "mode=ro")) {
+    *failure = config_failure(TEXT_LIT("an embedded server cannot open a file with mode=ro"),
+                              "remove that parameter");
   } else {
-    t->url = sqlite_url(arena, path);
+    t->url = store_url_of_file(arena, path, store->query);
     name_files(arena, path, t);
   }
   return t->url != NULL;
 }
 
-/* Earlier releases took a connection string for a file name, so the file may have runs. */
-static bool find_misnamed_file(struct arena *arena, const char *store, struct join_target *t,
-                               struct join_failure *failure) {
-  if (!find_file(arena, store, t, failure)) return false;
-  t->warning =
-      "the store is a PostgreSQL connection string, but a SQLite file with that name exists and is "
-      "used instead; to use the database, transfer the runs with `ff move` and delete the file";
-  return true;
+/* The advice of such an error follows a semicolon. */
+static struct join_failure setting_failure(struct arena *arena, const struct ff_error *error) {
+  const char *advice = strstr(error->detail, "; ");
+  size_t len = advice ? (size_t)(advice - error->detail) : strlen(error->detail);
+  return config_failure(arena_text(arena, text_of(error->detail, len)),
+                        arena_text(arena, ff_text(advice ? advice + 2 : "")).ptr);
 }
 
-bool join_target_find(struct arena *arena, const char *store, struct join_target *t,
+bool join_target_find(struct arena *arena, const char *text, struct join_target *t,
                       struct join_failure *failure) {
-  struct database_url url;
-  enum database_url_outcome outcome = database_url_parse(ff_text(store), arena, &url);
-  if (outcome == DATABASE_URL_OTHER && connection_string_parse(store, arena, &url)) {
-    if (access(store, F_OK) == 0) return find_misnamed_file(arena, store, t, failure);
-    outcome = DATABASE_URL_OK;
-  }
-  if (outcome == DATABASE_URL_INVALID) {
-    *failure =
-        config_failure(arena_printf(arena, "the %s:// URL is not valid", url.scheme),
-                       arena_printf(arena,
-                                    "use the form %s://USER:PASSWORD@HOST:PORT/DATABASE, and "
-                                    "percent-encode special characters",
-                                    url.scheme)
-                           .ptr);
+  struct store_url store;
+  struct ff_error error;
+  if (variables_reject_misspelled(&error) != FF_OK ||
+      selection_resolve(text, arena, &store, &error) != FF_OK) {
+    *failure = setting_failure(arena, &error);
     return false;
   }
-  if (outcome == DATABASE_URL_OK)
-    *t = (struct join_target){JOIN_DATABASE, .name = url.shown.ptr, .url = url.secret.ptr};
-  else if (strcmp(store, "memory:") == 0)
-    *t = (struct join_target){JOIN_MEMORY, .name = store, .url = store};
-  else return find_file(arena, store, t, failure);
+  if (store.kind == STORE_URL_SERVER) {
+    *failure = config_failure(TEXT_LIT("the store is the URL of a server"),
+                              "connect to that server instead of embedding one");
+    return false;
+  }
+  if (store.path) return find_file(arena, &store, t, failure);
+  bool is_database = store.kind == STORE_URL_POSTGRES || store.kind == STORE_URL_VALKEY;
+  *t = (struct join_target){is_database ? JOIN_DATABASE : JOIN_MEMORY, .name = store.name,
+                            .url = store.url};
   if (name_private_files(arena, t)) return true;
   *failure = join_lock_failure(arena, t);
   return false;
@@ -168,8 +129,23 @@ bool join_target_find(struct arena *arena, const char *store, struct join_target
 
 /* ---- failures ---- */
 
+static bool is_disk_full(int problem) { return problem == ENOSPC || problem == EDQUOT; }
+
+static struct join_failure full_disk_failure(struct arena *arena, const struct join_target *t) {
+  return (struct join_failure){"store_full",
+                               arena_printf(arena, "%s is on a disk that is full", t->name).ptr,
+                               "free up disk space", false};
+}
+
+/* A server on a full disk can't log why it failed. */
+static bool is_log_on_full_disk(const struct join_target *t) {
+  FILE *log = fopen(t->log, "abe");
+  return log && (fputc('\n', log), fclose(log) != 0) && is_disk_full(errno);
+}
+
 struct join_failure join_lock_failure(struct arena *arena, const struct join_target *t) {
   int problem = errno;
+  if (t->kind == JOIN_FILE && is_disk_full(problem)) return full_disk_failure(arena, t);
   if (t->kind != JOIN_FILE)
     return config_failure(arena_printf(arena,
                                        "cannot create the embedded server's files in the "
@@ -256,10 +232,8 @@ struct join_failure join_start_failure(struct arena *arena, const struct join_ta
     return (struct join_failure){
         "store_busy", arena_printf(arena, "%s is in use by another program", t->name).ptr,
         "stop that program first", true};
-  if (text_equal_c(log.code, "store_full"))
-    return (struct join_failure){"store_full",
-                                 arena_printf(arena, "%s is on a disk that is full", t->name).ptr,
-                                 "free up disk space", false};
+  if (text_equal_c(log.code, "store_full") || is_log_on_full_disk(t))
+    return full_disk_failure(arena, t);
   for (size_t i = 0; i < ARRAY_LEN(wordings); i++)
     if (strstr(log.message, wordings[i].logged))
       return config_failure(arena_printf(arena, "%s %s", t->name, wordings[i].problem),

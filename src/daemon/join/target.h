@@ -13,8 +13,7 @@ struct join_target {
   enum join_kind kind;
   const char *name;                /* has no secrets */
   const char *url;                 /* for the server's environment */
-  const char *socket, *users, *log;
-  const char *warning; /* NULL = none */
+  const char *socket, *users, *log, *crash_log;
 };
 
 struct join_failure {

@@ -5,6 +5,7 @@
 #include "server/access/file.h"
 
 #include "base/park.h"
+#include "base/text_file.h"
 #include "base/thread.h"
 
 #include <errno.h>
@@ -45,6 +46,15 @@ static const char *read_contents(const char *path, struct buffer *out) {
   return problem;
 }
 
+/* Invalid contents stay in the buffer, where revoke_absent_hashes searches them. The parser rejects a file that is too
+ * large. */
+static const char *decode_contents(struct buffer *contents) {
+  if (!contents->len || contents->len > ACCESS_FILE_MAX_BYTES) return NULL;
+  const char *problem = text_file_decode(&contents->ptr, &contents->len);
+  contents->capacity = contents->len + 1;
+  return problem;
+}
+
 /* Returns whether the file has changed. */
 static bool reread(struct access_file *file) {
   struct buffer text;
@@ -56,6 +66,7 @@ static bool reread(struct access_file *file) {
     buffer_fini(&text);
     return false;
   }
+  if (!problem) problem = decode_contents(&text);
   bool changed =
       !problem != !file->read_problem || !text_equal(buffer_text(&text), buffer_text(&file->text));
   buffer_fini(&file->text);

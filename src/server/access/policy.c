@@ -249,10 +249,6 @@ static enum ff_rc read_document(struct parser *p, struct ff_str text) {
   struct json_error problem;
   if (text.len > ACCESS_FILE_MAX_BYTES)
     return reject(p, "the file must have at most %d bytes", ACCESS_FILE_MAX_BYTES);
-  if (text.len && memchr(text.ptr, 0, text.len))
-    return reject(p, "the file has NUL bytes, so it is probably UTF-16; save it as UTF-8");
-  if (text.len >= 3 && secret_equal(text.ptr, "\xef\xbb\xbf", 3)) /* a byte order mark */
-    text = text_of(text.ptr + 3, text.len - 3);
   if (!json_parse_last_wins(text, p->arena, &root, &problem)) {
     size_t line = 1;
     for (size_t i = 0; i < problem.offset && i < text.len; i++) line += text.ptr[i] == '\n';

@@ -13,12 +13,8 @@ static const char *find_unsafe_setting(const struct postgres_store *s, const PGc
   return *setting && !is_accepted ? setting : NULL;
 }
 
-static bool is_dev_mode(const struct postgres_store *s) {
-  return s->dev_mode || text_equal_c(ff_text(getenv("FF_DEV_MODE")), "1");
-}
-
 static enum ff_rc demand_consent(struct postgres_store *s, const char *what, struct ff_error *e) {
-  if (is_dev_mode(s)) return FF_OK;
+  if (s->dev_mode) return FF_OK;
   if (strcmp(what, POSTGRES_TORN_PAGES) == 0)
     return error_set(e, FF_CODE_requires_dev_mode,
                      "%.64s: " POSTGRES_TORN_PAGES
@@ -46,7 +42,7 @@ static enum ff_rc check_durability(struct postgres_store *s, const PGconn *conn,
 enum ff_rc postgres_recheck_durability(struct postgres_store *s, const PGconn *conn,
                                        struct ff_error *e) {
   const char *setting = find_unsafe_setting(s, conn);
-  bool is_unsafe = setting && !s->target.read_only && !is_dev_mode(s);
+  bool is_unsafe = setting && !s->target.read_only && !s->dev_mode;
   atomic_store(&s->is_unsafe, is_unsafe);
   if (!is_unsafe) return FF_OK;
   enum ff_rc rc =

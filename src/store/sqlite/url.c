@@ -99,8 +99,7 @@ static enum ff_rc take_query(struct url_state *s, struct ff_str query, struct ff
 }
 
 static enum ff_rc demand_consent(const struct sqlite_target *t, bool dev_mode, struct ff_error *e) {
-  const char *environment = getenv("FF_DEV_MODE");
-  if (dev_mode || (environment && strcmp(environment, "1") == 0)) return FF_OK;
+  if (dev_mode) return FF_OK;
   if (t->memory)
     return error_set(e, FF_CODE_requires_dev_mode,
                      "an in-memory SQLite store requires FF_DEV_MODE=1, because all data is lost "

@@ -144,7 +144,7 @@ static enum ff_rc open_store(struct ff_str url, const struct store_options *opti
   s->clock_ms = options->clock_ms;
   s->clock_user = options->clock_user;
   s->visitor = options->visitor;
-  s->dev_mode = options->dev_mode || text_equal_c(ff_text(getenv("FF_DEV_MODE")), "1");
+  s->dev_mode = options->dev_mode;
   s->upgrades = options->upgrades;
   atomic_store(&s->schema, &none);
   s->token = random_u64();

@@ -76,7 +76,6 @@ def as_store_url(work: pathlib.Path) -> None:
         checked += 1
     assert checked == 26
     assert not [path for path in work.rglob("*") if "hunter2" in str(path)]
-    assert "remove the driver name and use `postgresql:`" in ff("--url", URLS[0], "list").stderr
 
 
 def in_the_wrong_place(work: pathlib.Path) -> None:

@@ -26,8 +26,3 @@ expect 0 publish user.created '{"plan": "pro",}'
 has err 'warning: the value is not valid JSON'
 expect 0 publish user.created 'plain text'
 hasnt err warning
-
-check_access() { FF_ACCESS_FILE=$1 "$FFSERVER" --check-config --store-url sqlite:access.db >out 2>err; }
-check_access utf8.json || fail 'an access file with a byte order mark was rejected'
-check_access utf16.json && fail 'an access file in UTF-16 was accepted'
-has err 'save it as UTF-8'

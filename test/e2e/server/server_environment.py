@@ -30,7 +30,7 @@ def without_full_page_writes(work: Path) -> None:
 
 
 def schema_job(work: Path) -> None:
-    """FF_STORE_URL applies only if no store is selected and no default store exists."""
+    """FF_STORE_URL applies unless FF_URL selects a store."""
 
     def upgrade(**variables: str) -> str:
         command, environment = [os.environ["FF"], "schema", "upgrade"], os.environ | variables
@@ -40,8 +40,8 @@ def schema_job(work: Path) -> None:
     upgrade(FF_STORE_URL="sqlite:ignored.db", FF_URL="sqlite:selected.db")
     assert {path.name for path in work.glob("*.db")} == {"server.db", "selected.db"}
     upgrade()
-    assert "FF_STORE_URL is ignored" in upgrade(FF_STORE_URL="sqlite:ignored.db")
-    assert not (work / "ignored.db").exists()
+    upgrade(FF_STORE_URL="sqlite:preferred.db")
+    assert (work / "preferred.db").exists()
 
 
 def kubernetes_service_named_ff(work: Path) -> None:

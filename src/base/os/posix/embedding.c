@@ -67,17 +67,11 @@ static size_t read_process_file(int pid, const char *name, char *text, size_t si
   return len > 0 ? (size_t)len : 0;
 }
 
-/* An SDK starts a server with --users. Up to release 6aa13a2f, Python started it as a child of keeper.py. */
+/* An SDK starts a server with --users. */
 static bool is_embedded(int pid) {
   char text[4 * PATH_MAX];
-  int parent;
   size_t len = read_process_file(pid, "cmdline", text, sizeof text);
-  if (memmem(text, len, "\0--users", sizeof "\0--users")) return true;
-  (void)read_process_file(pid, "stat", text, sizeof text);
-  const char *name_end = strrchr(text, ')');
-  if (!name_end || sscanf(name_end, ") %*c %d", &parent) != 1) return false;
-  len = read_process_file(parent, "cmdline", text, sizeof text);
-  return memmem(text, len, "keeper.py", strlen("keeper.py")) != NULL;
+  return memmem(text, len, "\0--users", sizeof "\0--users") != NULL;
 }
 
 /* A process has no command line once it has exited, even if its parent has not reaped it. */

@@ -1,8 +1,9 @@
 /*
  * See database_url.h.
  */
-#include "daemon/database_url.h"
+#include "base/net/database_url.h"
 
+#include "base/error.h"
 #include "base/net/url.h"
 
 #include <ctype.h>
@@ -153,6 +154,16 @@ static void append_valkey_parameter(struct buffer *out, struct ff_str key, struc
   else buffer_printf(out, TEXT_FMT "=" TEXT_FMT, TEXT_ARG(key), TEXT_ARG(value));
 }
 
+static struct ff_str database_path(struct ff_str number, struct arena *arena) {
+  struct buffer path;
+  buffer_init(&path);
+  buffer_append_char(&path, '/');
+  append_encoded(&path, number, false);
+  struct ff_str copy = arena_text(arena, buffer_text(&path));
+  buffer_fini(&path);
+  return copy;
+}
+
 /* Valkey's parameter `db` replaces the path. */
 static void translate_query(struct address *address, bool is_postgres, struct arena *arena,
                             struct buffer *out) {
@@ -161,7 +172,7 @@ static void translate_query(struct address *address, bool is_postgres, struct ar
   while (url_parameter(&address->query, &pair, &key, &value)) {
     if (!key.len || (!is_postgres && is_listed(key, valkey_ignored))) continue;
     if (!is_postgres && text_equal_c(key, "db")) {
-      if (!has_db) address->path = arena_printf(arena, "/" TEXT_FMT, TEXT_ARG(value));
+      if (!has_db) address->path = database_path(value, arena);
       has_db = true;
       continue;
     }
@@ -171,29 +182,98 @@ static void translate_query(struct address *address, bool is_postgres, struct ar
   }
 }
 
-enum database_url_outcome database_url_parse(struct ff_str url, struct arena *arena,
-                                             struct database_url *out) {
+static enum ff_rc reject_url(const char *scheme, struct ff_error *error) {
+  return error_field(
+      error, FF_CODE_config, "url",
+      "the %s:// URL is not valid; use the form %s://USER:PASSWORD@HOST:PORT/DATABASE, "
+      "and percent-encode special characters",
+      scheme, scheme);
+}
+
+enum ff_rc database_url_parse(struct ff_str url, struct arena *arena, struct store_url *out,
+                              struct ff_error *error) {
   struct buffer credentials, query;
   struct address address;
   while (url.len && isspace((unsigned char)url.ptr[0])) url = from(url, 1);
   while (url.len && isspace((unsigned char)url.ptr[url.len - 1])) url.len--;
-  *out = (struct database_url){.scheme = take_scheme(&url, arena)};
-  if (!out->scheme) return DATABASE_URL_OTHER;
-  if (contains(url, '\0')) return DATABASE_URL_INVALID;
+  const char *scheme = take_scheme(&url, arena);
+  if (!scheme) return FF_OK;
   buffer_init(&credentials);
   buffer_init(&query);
   take_credentials(&url, &credentials);
   bool is_valid = parse_address(url, &address) && !contains(address.path, '@');
   if (is_valid) {
-    bool is_postgres = out->scheme[0] == 'p';
-    translate_query(&address, is_postgres, arena, &query);
+    out->kind = scheme[0] == 'p' ? STORE_URL_POSTGRES : STORE_URL_VALKEY;
+    /* In `USER:a@b?c=d@HOST`, the host may be part of a password. */
+    bool is_ambiguous = credentials.len && contains(address.query, '@');
+    translate_query(&address, out->kind == STORE_URL_POSTGRES, arena, &query);
     struct ff_str place =
         arena_printf(arena, TEXT_FMT TEXT_FMT, TEXT_ARG(address.hosts), TEXT_ARG(address.path));
-    out->shown = arena_printf(arena, "%s://%s", out->scheme, place.ptr);
-    out->secret = arena_printf(arena, "%s://%s%s%s", out->scheme, buffer_text(&credentials).ptr,
-                               place.ptr, buffer_text(&query).ptr);
+    out->name = arena_printf(arena, "%s://%s", scheme, is_ambiguous ? "…" : place.ptr).ptr;
+    out->url = arena_printf(arena, "%s://%s%s%s", scheme, buffer_text(&credentials).ptr, place.ptr,
+                            buffer_text(&query).ptr)
+                   .ptr;
   }
   buffer_fini(&credentials);
   buffer_fini(&query);
-  return is_valid ? DATABASE_URL_OK : DATABASE_URL_INVALID;
+  return is_valid ? FF_OK : reject_url(scheme, error);
+}
+
+/* ---- the keyword form ---- */
+
+static const char *skip_spaces(const char *at) {
+  while (isspace((unsigned char)*at)) at++;
+  return at;
+}
+
+/* Reads `key = value` or `key='a \'b\''`. Returns the start of the next pair, or NULL if the syntax is invalid. */
+static const char *read_pair(const char *at, struct arena *arena, struct ff_pair *pair) {
+  size_t len = 0;
+  while (isalnum((unsigned char)at[len]) || at[len] == '_') len++;
+  pair->key = text_of(at, len);
+  at = skip_spaces(at + len);
+  if (!len || *at != '=') return NULL;
+  at = skip_spaces(at + 1);
+  bool is_quoted = *at == '\'';
+  char *value = arena_zalloc(arena, strlen(at) + 1), *end = value;
+  for (at += is_quoted; *at && (is_quoted ? *at != '\'' : !isspace((unsigned char)*at)); at++) {
+    if (*at == '\\' && at[1]) at++;
+    *end++ = *at;
+  }
+  pair->value = ff_text(value);
+  return is_quoted && !*at ? NULL : skip_spaces(at + is_quoted);
+}
+
+static void append_parameter(struct buffer *query, struct ff_pair pair) {
+  buffer_printf(query, "%c" TEXT_FMT "=", query->len ? '&' : '?', TEXT_ARG(pair.key));
+  for (const char *at = pair.value.ptr; *at; at++)
+    if (isalnum((unsigned char)*at) || strchr("_.-", *at)) buffer_append_char(query, *at);
+    else buffer_printf(query, "%%%02X", (unsigned char)*at);
+}
+
+/* In `host= password=x`, the host is "password=x". */
+static const char *safe_to_show(const char *value) {
+  return value && !strchr(value, '=') ? value : "";
+}
+
+/* PQconninfoParse would reject GORM's TimeZone and the store's own parameters, such as schema. */
+void database_keywords_parse(const char *text, struct arena *arena, struct store_url *out) {
+  const char *host = NULL, *database = NULL, *at = skip_spaces(text);
+  struct buffer query;
+  struct ff_pair pair;
+  size_t count = 0;
+  buffer_init(&query);
+  for (; *at && (at = read_pair(at, arena, &pair)); count++) {
+    if (text_equal_c(pair.key, "host")) host = pair.value.ptr;
+    if (text_equal_c(pair.key, "dbname")) database = pair.value.ptr;
+    append_parameter(&query, pair);
+  }
+  /* A single pair, such as `host=web-1/jobs.db`, can be a file name. */
+  bool is_valid = at && (count > 1 ? host || database : database && !strpbrk(text, "./\\"));
+  if (is_valid)
+    *out = (struct store_url){
+        STORE_URL_POSTGRES, arena_printf(arena, "postgres:///%s", buffer_text(&query).ptr).ptr,
+        .name = arena_printf(arena, "postgres://%s/%s", safe_to_show(host), safe_to_show(database))
+                    .ptr};
+  buffer_fini(&query);
 }
