@@ -2,9 +2,9 @@
  * The engine side of the worker protocol (doc/reference/worker-protocol.md): claiming runs with their history,
  * reporting what their task functions did, and watching for outcomes that arrive while they execute.
  *
- * An invocation is one call of a task function, under one lease. Its steps are the records of step.h. Unlike
- * await_step, a wait that a command opens stays open while the run is leased: the engine fires its timer and delivers
- * its signal whatever the run is doing. Values are stored byte for byte, with the encoding "json".
+ * An invocation is one call of a task function, under one lease. Its steps are the records of step.h. A wait stays open
+ * while the run is leased: the engine fires its timer and delivers its signal whatever the run is doing. Values are
+ * stored byte for byte, by default with the encoding "json".
  */
 #ifndef FLOWFABRIC_INVOCATION_H
 #define FLOWFABRIC_INVOCATION_H
@@ -99,7 +99,7 @@ struct ff_command {
   uint8_t type FF_ENUM(command_type);
   struct ff_handle handle;
   struct ff_str name, key; /* the step; `key` alone for charge */
-  /* The result for save_step and finish. The input for start_child and continue_as_new. */
+  /* The result for save_step, fail_step and finish. The input for start_child and continue_as_new. */
   struct ff_bytes value;
   /* For commands that create a step: the highest seq that the task function had received when the step started.
    * Without it, the step counts as started after all finished steps. replay_execution uses it. A value above
@@ -328,7 +328,9 @@ struct ff_paused_commands {
 struct ff_command_slot {
   struct ff_error error; /* rc is FF_OK if the command succeeded */
   bool lease_lost;       /* the error means that the worker no longer holds the run */
-  struct ff_history_step step; /* the step's current state, for the commands that name a step and for charge */
+  /* The step's current state, for the commands that name a step and for charge. After a finish that has scheduled a
+   * retry, only `due_at` is set. */
+  struct ff_history_step step;
   bool saved;                  /* save_step stored this command's value, which `step` omits */
   /* The command's request is granted. After acquire and start_step, the worker may call the step's function. After
    * start_child with a group_size, it may keep the lease while it waits for the group. After confirm_failures, it
@@ -349,7 +351,7 @@ struct ff_command_slots {
 /*
  * Applies up to 1,000 commands in order and then claims up to `max` runs, in one commit. Each command succeeds or
  * fails independently, and is safe to repeat. A call without commands is a plain claim, and only such a call can wait.
- * Commands for a run that has steps need a lease from this operation.
+ * Commands for a run that had steps when it was claimed need a lease from this operation.
  *
  * Outcomes: claimed, none.
  *
@@ -368,6 +370,9 @@ struct ff_apply_commands_args {
   bool apart;
   struct ff_command_options_list options; /* empty, or one for each command */
   struct ff_command_extras_list extras FF_OMIT_EMPTY; /* empty, or one for each command */
+  struct ff_strs encodings FF_OMIT_EMPTY; /* empty, or one for each command's value instead of "json"; "" = none */
+  bool no_batches FF_OMIT_EMPTY;          /* claim the runs of a batch task one by one */
+  bool own_processes FF_OMIT_EMPTY; /* each run has its own process, so one worker crash doesn't set alone_ms */
 };
 struct ff_apply_commands_result {
   struct ff_memory *memory;

@@ -153,10 +153,10 @@ FF_OPERATION(fail_step, .summary = "Records a failed attempt of a step, which ma
  * - delayed: the run was suspended and the lease was released. When the wait ends, the same attempt resumes and finds
  *  the result in the step.
  * - accepted: the wait is still open and the lease is still held. See `stay` and `news`.
- * - cancelled: cancellation was requested and `cleanup` is not set.
+ * - cancelled: cancellation was requested and `cleanup` is not set. The wait is withdrawn until the run is retried.
  *
  * To wait for several things at once, start each wait with `stay`. Then call await_step again, with `news`, for the
- * wait that times out first.
+ * wait that times out first. The run resumes when any of its waits ends.
  *
  * Once a question is answered or has timed out, later questions with the same signal accept only answers that are sent
  * while they are open.
@@ -176,11 +176,11 @@ struct ff_await_step_args {
   uint64_t behind;  /* as in save_step */
   bool cleanup;     /* wait even if cancellation was requested, instead of returning cancelled */
   bool stay;         /* start the wait without releasing the lease; outcome accepted */
-  /* The `news` value of the latest response. If set, any signal also resumes the run. If the value is out of date,
-   * the outcome is accepted and the run is not suspended. */
+  /* The `news` value of the latest response. If the value is out of date, another wait may be over, so the outcome
+   * is accepted and the run is not suspended. */
   uint64_t news;
   uint32_t children; /* with `news`: also resume when this many more children have finished; 0 = ignore children */
-  /* Only these may answer the question: user:EMAIL, group:NAME or token:NAME. Cannot be combined with `stay` or `news`.
+  /* Only these may answer the question: user:EMAIL, group:NAME or token:NAME.
    * With approvers, `signal` defaults to `name`. Omit it, so that a server without this field rejects the call. */
   struct ff_strs approvers FF_OMIT_EMPTY;
 };

@@ -108,6 +108,7 @@ struct acquire_args {
   bool apart;
   struct ff_strs kinds; /* also what was submitted for these without a lane */
   bool batches; /* a batch counts as one towards max, so there may be up to 1,000 tasks; up to 10,000 lanes and kinds */
+  bool no_batches, own_processes; /* as in ff_apply_commands_args */
   bool invocations; /* return `runs` instead of `kept` */
   bool only_repeats; /* claim nothing new, but return what this request ID has already claimed */
   uint8_t drain;     /* enum claim_drain */

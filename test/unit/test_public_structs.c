@@ -132,7 +132,7 @@ static const char *const used_fields[FF_command_type_COUNT] = {
     [FF_command_type_save_step] =
         STEP "value value_types input took_ms emitted values late detached=is_clock",
     [FF_command_type_fail_step] =
-        STEP RETRY_AFTER "error input took_ms attempt final has_retries retries backoff",
+        STEP RETRY_AFTER "error value input took_ms attempt final has_retries retries backoff",
     [FF_command_type_acquire] = STEP "limits attempt",
     [FF_command_type_start_step] = STEP "undoes after",
     [FF_command_type_wait] = STEP DURATION
@@ -224,13 +224,14 @@ static void check_args(enum op_id op, const char *renames) {
   if (op == OP_worker_commands) {
     struct ff_apply_commands_args *claim = given;
     claim->commands.count = claim->options.count = claim->extras.count = 0;
+    claim->encodings.count = 0;
   }
   require_fields(json_of(op_infos[op].args, convert_args(op, given)), s, given, renames);
 }
 
 static void every_other_argument_arrives(void **state) {
   (void)state;
-  check_args(OP_worker_commands, "commands= options= extras=");
+  check_args(OP_worker_commands, "commands= options= extras= encodings=");
   check_args(OP_worker_register, "level=strict immediate=immediate_after_failure");
   check_args(OP_worker_events, "");
   check_args(OP_worker_steps, "");
@@ -255,6 +256,7 @@ static void every_field_of_a_result_is_set(void **state) {
   struct command_result *result = &((struct command_slot *)applied->results.items)->result;
   (void)state;
   result->stored_input = (struct ff_bytes){NULL, 0};
+  result->retry_at = 0;
   result->steps.items = &result->step;
   ((struct redone_step *)applied->runs.items->redone.items)->has_all_keys = false;
   ((struct watch_event *)watched->events.items)->paused = false;
@@ -302,6 +304,7 @@ static void some_public_fields_stand_for_several(void **state) {
     result_to_public(OP_worker_commands, applied, &converted);
     assert_int_equal(converted.outcome, FF_outcome_claimed);
     assert_int_equal(converted.results.items->acquired, granted < ARRAY_LEN(grants));
+    assert_int_equal(converted.results.items->step.due_at, r->retry_at);
     assert_string_equal(converted.results.items->step.value.ptr, r->stored_input.ptr);
     assert_string_equal(json_of(&op_struct_run_warning, &converted.warnings.items->warning),
                         json_of(&op_struct_run_warning, r->warnings.items));

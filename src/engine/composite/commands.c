@@ -16,6 +16,7 @@
 static size_t value_bytes(const struct command *command) {
   switch (command->type) {
     case FF_command_type_save_step: return command->save_step.value.len;
+    case FF_command_type_fail_step: return command->fail_step.value.len;
     case FF_command_type_start_child: return command->start_child.input.len;
     case FF_command_type_reply: return command->reply.value.len;
     case FF_command_type_expose: return command->expose.value.len;
@@ -89,6 +90,8 @@ static enum ff_rc add_claim(struct engine *e, struct call *call, struct ff_error
                                         .kinds = a->kinds,
                                         .history = executor_of(e)->claim_history,
                                         .batches = true,
+                                        .no_batches = a->no_batches,
+                                        .own_processes = a->own_processes,
                                         .invocations = true};
   TRY(capabilities_csv(a->capabilities, "worker", &call->arena, &call->acquire.capabilities,
                        error));

@@ -72,6 +72,7 @@ struct save_step_command {
 
 struct fail_step_command {
   struct ff_failure error;
+  struct ff_bytes value; /* the attempt's output, which is saved if the step fails permanently */
   struct ff_bytes input;
   uint64_t took_ms;
   uint32_t attempt;
@@ -234,6 +235,7 @@ struct command {
   uint32_t protocol; /* the version of the worker protocol; 0 = a public operation */
   struct ff_handle handle;
   struct ff_str name, key; /* the step that the command is about */
+  struct ff_str encoding;  /* of the command's value; absent = JSON, "" = none */
   uint64_t started_after;  /* the highest seq that the task function had received */
   struct ff_running_steps running;   /* recorded before the command is applied */
   struct ff_received_steps received; /* if the store lacks one of these outcomes, the run is requeued */
@@ -289,6 +291,7 @@ struct command_result {
   struct started_children children; /* read_children: a page */
   struct ff_run_warnings warnings; /* that the command has added to its run; at most one */
   struct ff_str cancel_requested;
+  int64_t retry_at;      /* finish: when the run's next attempt is due; 0 = it has none */
   uint64_t used, budget; /* charge: the total after this charge, and its limit */
   bool has_budget;
   bool saved;     /* save_step has stored this command's value, which `step` omits */
@@ -362,7 +365,7 @@ struct worker_commands_args {
   struct ff_str worker_id, worker_instance_id;
   uint64_t lease_ttl_ms, max_wait_ms;
   struct ff_str request_id;
-  bool apart;
+  bool apart, no_batches, own_processes;
 };
 struct worker_commands_result {
   struct ff_memory *memory;

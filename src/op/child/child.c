@@ -1,5 +1,5 @@
 /*
- * Child runs, which a handler starts as steps (command/start_child.c) and waits for (await_children).
+ * Child runs, which a handler starts as steps (command/start_child.c) and waits for (command/suspend.c).
  *
  * A child is stored in its parent's partition, so one commit finishes the child and updates the parent. The child's ID
  * is derived from the parent and from the step's name and key, so starting a child is idempotent. The result is stored
@@ -79,65 +79,6 @@ enum ff_rc family_end(struct tx *tx, struct execution *x, enum ff_terminal_outco
     x->unreached_start_at = tx_clock(tx, x->delay_until);
   return uuid_is_nil(x->parent_id) ? FF_OK : notify_parent(tx, x, outcome);
 }
-
-/* ---- await_children ---- */
-
-static enum ff_rc await_prepare(const struct op_config *config, const void *args, void *prep,
-                                struct arena *arena, struct ff_error *e) {
-  const struct ff_await_children_args *a = args;
-  (void)arena;
-  TRY(handle_check_tag(config, &a->handle, e));
-  if (text_nonempty(a->name) || text_nonempty(a->key)) TRY(step_check_name(a->name, a->key, e));
-  return handle_decode(&a->handle, config->backend, config->flow_partitions, prep, e);
-}
-
-/* How many more children must finish. */
-static enum ff_rc missing(struct tx *tx, const struct execution *x,
-                          const struct ff_await_children_args *a, uint32_t *out,
-                          struct ff_error *e) {
-  const struct step *s = NULL;
-  *out = x->open_children > a->open ? x->open_children - a->open : 0;
-  if (!text_nonempty(a->name)) return FF_OK;
-  struct step at = step_key_of(x, a->name, a->key);
-  TRY(tx_get_step(tx, &at, &s));
-  if (!s || uuid_is_nil(s->child_id))
-    return error_field(e, FF_CODE_invalid_input, "name",
-                       "no child run was started as \"" TEXT_FMT
-                       "\" with this key; call start_child first",
-                       TEXT_ARG(a->name));
-  *out = s->state == FF_step_state_waiting;
-  return FF_OK;
-}
-
-static enum ff_rc await_run(struct tx *tx, const void *args, const void *prep, void *result,
-                            struct ff_error *e) {
-  const struct ff_await_children_args *a = args;
-  const struct handle_body *handle = prep;
-  struct ff_await_children_result *r = result;
-  struct fence fence = fence_of_handle(handle);
-  const struct execution *read = NULL;
-  uint32_t more;
-  TRY(execution_load(tx, handle->execution, &read, e));
-  TRY(fence_check(tx, read, &fence, FENCE_FULL, e));
-  TRY(missing(tx, read, a, &more, e));
-  struct execution *x = tx_edit_execution(tx, read);
-  r->open = x->open_children;
-  r->outcome = more ? FF_outcome_delayed : FF_outcome_satisfied;
-  if (!more) {
-    lease_extend(tx, x, handle->lease_ttl_ms);
-    r->lease_expires_at = x->lease_expires_at;
-    return FF_OK;
-  }
-  execution_delay(tx, x, STEP_FOREVER);
-  x->awaited_children = more;
-  x->awaited_step = a->name;
-  x->awaited_key = text_nonempty(a->name) && !a->key.ptr ? TEXT_LIT("") : a->key;
-  x->blocking_detail = children_explain(tx_arena(tx), x);
-  return FF_OK;
-}
-
-const struct op_code op_code_await_children = {sizeof(struct handle_body), await_prepare,
-                                               declare_prepared_execution, await_run};
 
 /* ---- cancel_children: cancels a page of the children that outlive their parent ---- */
 

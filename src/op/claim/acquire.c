@@ -260,7 +260,7 @@ static void begin_choosing(struct tx *tx, const struct acquire_args *a, struct c
   out->by_task = (struct task_claim){.tx = tx,
                                      .worker_instance_id = a->worker_instance_id,
                                      .slots = a->max,
-                                     .takes_batches = a->batches};
+                                     .takes_batches = a->batches && !a->no_batches};
   out->isolation.args = a;
   if (a->batches) out->batches = arena_alloc(tx_arena(tx), TASKS_MAX * sizeof *out->batches);
 }
@@ -482,6 +482,7 @@ static enum ff_rc acquire_run(struct tx *tx, const void *args, const void *prep,
   if (chosen.alone && !repeated) TRY(trial_begin(tx, chosen.items[0]));
   if (!a->invocations) return bring_kept(tx, &chosen, next_signals, &r->kept);
   bool is_isolated = chosen.alone && chosen.items[0] != chosen.isolation.overdue;
+  if (a->own_processes && chosen.items[0]->lease_reclaim_count < 2) is_isolated = false;
   return invocations_view(tx, chosen.items, r->tasks, is_isolated ? TRIAL_MS : 0, &r->runs);
 }
 

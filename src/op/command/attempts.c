@@ -160,7 +160,6 @@ static enum ff_rc report_save(struct command_call *c, bool saved) {
 /* step_call_save for a lost lease. */
 static enum ff_rc step_call_save_late(struct step_call *c, struct ff_bytes result,
                                       struct ff_str encoding) {
-  step_call_track_first(c);
   /* A newer attempt is still using the slots that it holds. They are returned when its lease ends. */
   if (!step_holds_slots(c->x, c->step)) TRY(step_slots_release(c->tx, c->x, c->step));
   TRY(step_call_save(c, result, encoding));
@@ -231,6 +230,7 @@ static enum ff_rc fail_check(struct command_check *k) {
   if (text_nonempty(a->fail_step.backoff))
     json = arena_printf(k->arena, "{\"backoff\":" TEXT_FMT "}", TEXT_ARG(a->fail_step.backoff));
   k->prep->retry = retry;
+  TRY(command_value_encoding(k, (struct ff_str){0}, "value", &k->prep->encoding));
   return retry_policy_parse_strictly(json, k->arena, retry, &counts, k->e);
 }
 
@@ -273,7 +273,7 @@ static enum ff_rc record_failure(struct command_call *c, struct step *s) {
   s->details = a->error.details;
   s->max_attempts = retry_max_attempts(&retry);
   if (a->final || !retry_decide(&retry, FF_failure_class_transient, a->error.type, retried)) {
-    step_end(c->tx, c->x, s, FF_step_state_failed);
+    step_call_fail(&c->step, a->value, c->prep->encoding);
     return run_stream_step_finished(c->tx, c->x, s);
   }
   tx_count(c->tx, METRIC_step_outcome, c->x->lane_id, METRIC_step_retry, 1);

@@ -81,7 +81,10 @@ enum ff_rc command_check_failure(struct command_check *k, const struct ff_failur
 
 enum ff_rc command_value_encoding(struct command_check *k, struct ff_str types, const char *field,
                                   struct ff_str *out) {
-  return value_types_encode(types, field, k->arena, out, k->e);
+  struct ff_str given = k->args->encoding;
+  if (!text_present(given)) return value_types_encode(types, field, k->arena, out, k->e);
+  *out = given.len ? given : (struct ff_str){NULL, 0};
+  return encoding_check(given, "encodings", k->e);
 }
 
 enum ff_rc command_begin(struct command_call *c) {

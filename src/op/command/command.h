@@ -15,7 +15,7 @@ struct command_prep {
   const void *delegate_args;
   void *delegate_prep;
   struct ff_str place;              /* acquire: its limits */
-  struct ff_str encoding;           /* continue_as_new, expose and reply: of the value */
+  struct ff_str encoding;           /* fail_step, continue_as_new, expose and reply: of the value */
   const struct retry_policy *retry; /* fail_step: the defaults, with the command's backoff */
 };
 
@@ -60,7 +60,7 @@ enum ff_rc command_delegate(struct command_check *, enum op_id, const void *args
 /* Runs that operation. `args` replaces the checked arguments unless it is NULL. */
 enum ff_rc command_run_delegate(struct command_call *, const void *args, void *result) MUST_USE;
 enum ff_rc command_check_failure(struct command_check *, const struct ff_failure *) MUST_USE;
-/* The encoding of a value with these types. An error names `field`. */
+/* The encoding of a value with these types, unless the command names another. An error names `field`. */
 enum ff_rc command_value_encoding(struct command_check *, struct ff_str types, const char *field,
                                   struct ff_str *out) MUST_USE;
 
@@ -94,6 +94,11 @@ void command_invalidate_history(struct execution *);
 enum ff_rc command_check_compensations(struct command_check *) MUST_USE;
 enum ff_rc command_find_compensation(struct command_call *, const struct execution *,
                                      bool *found) MUST_USE;
+
+/* Gives up the lease until an open step can continue. With `has_staged_steps`, the caller has opened or changed some of
+ * those steps in this operation. */
+enum ff_rc command_suspend_run(struct command_call *, const struct suspend_command *,
+                               bool has_staged_steps) MUST_USE;
 
 /* Ends an open step that is not a child. */
 enum ff_rc command_withdraw_step(struct command_call *, struct step *) MUST_USE;

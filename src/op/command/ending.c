@@ -35,6 +35,7 @@ static enum ff_rc delegate_failure(struct command_check *k, struct ff_str type,
   fail->reason = message;
   fail->detail = type;
   fail->failure_class = final ? FF_failure_class_permanent : FF_failure_class_transient;
+  if (!final && text_equal_c(type, "timeout")) fail->failure_class = FF_failure_class_timeout;
   return command_delegate(k, OP_fail, fail);
 }
 
@@ -204,7 +205,7 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
   struct fence fence = fence_of_handle(&c->prep->handle);
   struct failure_extras extras = {a->error.details, a->has_retry_after_ms, a->retry_after_ms,
                                   c->args->name,    c->args->key,          0};
-  struct ff_fail_result ignored;
+  struct ff_fail_result failed = {0};
   struct receipt_answer repeated;
   struct run_phase phase = {.cancel = CANCEL_PHASE_WORKING};
   struct ff_fail_args fail = *(const struct ff_fail_args *)c->prep->delegate_args;
@@ -221,7 +222,8 @@ static enum ff_rc finish_with_error(struct command_call *c, const struct executi
   if (has_compensated) fail.failure_class = FF_failure_class_permanent;
   if (is_first && a->unusable.name.len) TRY(clear_unusable(c, x));
   extras.min_delay_ms = time_left_for_steps(c, x);
-  TRY(execution_fail(c->tx, &fail, &c->prep->handle, extras, &ignored, c->e));
+  TRY(execution_fail(c->tx, &fail, &c->prep->handle, extras, &failed, c->e));
+  c->result->retry_at = failed.delay_until;
   return is_first && a->has_retry_after_ms && !a->final ? keep_batch_size(c) : FF_OK;
 }
 

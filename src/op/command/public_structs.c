@@ -109,7 +109,7 @@ static const struct link *const command_links[FF_command_type_COUNT] = {
          FIELD(save_step, input), FIELD(save_step, took_ms), EXTRA(save_step, emitted),
          FIELD(save_step, values), OPTION(save_step, late),
          LINK(command.detached, save_step.is_clock)),
-    TYPE(fail_step, STEP, FIELD(fail_step, error), FIELD(fail_step, input),
+    TYPE(fail_step, STEP, FIELD(fail_step, error), FIELD(fail_step, value), FIELD(fail_step, input),
          FIELD(fail_step, took_ms), FIELD(fail_step, attempt), FIELD(fail_step, final),
          FIELD(fail_step, has_retries), FIELD(fail_step, retries),
          FIELD(fail_step, has_retry_after_ms), FIELD(fail_step, retry_after_ms),
@@ -161,9 +161,10 @@ static const struct link *const command_links[FF_command_type_COUNT] = {
 
 #define PUBLIC struct ff_apply_commands_args
 #define INTERNAL struct worker_commands_args
-static const struct link claim_links[] = LINKS(
-    SAME(max), SAME(lane_ids), SAME(kinds), SAME(capabilities), SAME(worker_id),
-    SAME(worker_instance_id), SAME(lease_ttl_ms), SAME(max_wait_ms), SAME(request_id), SAME(apart));
+static const struct link claim_links[] =
+    LINKS(SAME(max), SAME(lane_ids), SAME(kinds), SAME(capabilities), SAME(worker_id),
+          SAME(worker_instance_id), SAME(lease_ttl_ms), SAME(max_wait_ms), SAME(request_id),
+          SAME(apart), SAME(no_batches), SAME(own_processes));
 #undef PUBLIC
 #undef INTERNAL
 
@@ -186,6 +187,7 @@ static enum ff_rc commands_from_public(const struct ff_apply_commands_args *from
   size_t count = from->commands.count;
   TRY(check_parallel("options", from->options.count, "commands", count, e));
   TRY(check_parallel("extras", from->extras.count, "commands", count, e));
+  TRY(check_parallel("encodings", from->encodings.count, "commands", count, e));
   copy_from_public(claim_links, from, to);
   struct command *commands = arena_alloc(arena, count * sizeof *commands);
   struct public_command joined = {0};
@@ -194,6 +196,8 @@ static enum ff_rc commands_from_public(const struct ff_apply_commands_args *from
     if (from->options.count) joined.options = from->options.items[i];
     if (from->extras.count) joined.extras = from->extras.items[i];
     command_from_public(&joined, &commands[i]);
+    if (!from->encodings.count) continue;
+    commands[i].encoding = from->encodings.items[i].len ? from->encodings.items[i] : TEXT_LIT("");
   }
   to->commands = (struct command_list){commands, count};
   return FF_OK;
@@ -221,6 +225,7 @@ static void slots_to_public(struct command_slots from, struct ff_apply_commands_
     copy_to_public(slot_links, &from.items[i], &slots[i]);
     slots[i].step = step_to_public(&r->step);
     slots[i].acquired = r->acquired || r->started || r->stay || r->confirmed;
+    if (r->retry_at) slots[i].step.due_at = r->retry_at;
     if (r->stored_input.ptr) slots[i].step.value = r->stored_input;
     for (size_t j = 0; j < r->steps.count; j++) {
       struct ff_reported_step reported = {i, step_to_public(&r->steps.items[j])};

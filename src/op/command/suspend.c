@@ -14,6 +14,8 @@
 enum wait_rank { RANK_NONE, RANK_SLEEP, RANK_LIMIT, RANK_RETRY, RANK_SIGNAL, RANK_APPROVAL };
 
 struct suspension_plan {
+  const struct suspend_command *args;
+  bool has_staged_steps;
   bool has_news;
   bool needs_start;         /* a step's retry waits for a claim that counts towards a rate limit */
   uint32_t children;        /* that still have to finish; 0 = children don't wake the run */
@@ -25,15 +27,14 @@ struct suspension_plan {
 /* Children that finished unseen count towards `children`. Any other finished step is news. */
 static enum ff_rc check_finished(struct command_call *c, struct suspension_plan *p) {
   const struct execution *x = c->x;
-  uint32_t wanted = c->args->suspend.children ? c->args->suspend.children : 1;
-  uint64_t unseen =
-      x->steps_saved > c->args->suspend.after ? x->steps_saved - c->args->suspend.after : 0;
+  uint32_t wanted = p->args->children ? p->args->children : 1;
+  uint64_t unseen = x->steps_saved > p->args->after ? x->steps_saved - p->args->after : 0;
   p->has_news = unseen >= wanted;
   if (p->has_news) return FF_OK;
   p->children = wanted - (uint32_t)unseen;
   if (!unseen) return FF_OK;
   struct tx_scan scan;
-  TRY(steps_open_finished(c->tx, x, c->args->suspend.after, (uint32_t)unseen, &scan));
+  TRY(steps_open_finished(c->tx, x, p->args->after, (uint32_t)unseen, &scan));
   for (const void *record; unseen && !p->has_news; unseen--) {
     TRY(tx_scan_next(&scan, &record));
     p->has_news = !record || step_kind_of(record) != FF_step_kind_child;
@@ -53,11 +54,12 @@ static enum wait_rank rank_of(const struct step *s, enum ff_history_state state)
 static enum ff_rc check_open(struct command_call *c, struct suspension_plan *p) {
   struct step_list open;
   TRY(steps_load_open(c->tx, c->x, false, &open));
+  if (p->has_staged_steps) steps_add_staged_open(c->tx, c->x, &open);
   for (uint32_t i = 0; i < open.count; i++) {
     const struct step *s = open.items[i];
     enum ff_history_state state = step_history_state(c->tx, c->x, s);
     enum wait_rank rank = rank_of(s, state);
-    if (!p->timer && step_has_timer(s)) p->timer = s;
+    if (step_has_timer(s) && (!p->timer || s->wake_at < p->timer->wake_at)) p->timer = s;
     if (rank > p->rank) p->rank = rank, p->shown = s;
     if (rank >= RANK_SIGNAL && !s->asked_at) tx_edit_step(c->tx, s)->asked_at = tx_now(c->tx);
     p->needs_start |= s->needs_start;
@@ -111,9 +113,8 @@ static void await_steps(struct command_call *c, const struct suspension_plan *p)
 }
 
 /* A database failover can lose acknowledged commands while the lease survives. */
-static bool has_lost_steps(const struct command_call *c) {
-  uint64_t known = c->args->suspend.known_steps;
-  return known && (known > c->x->step_count || c->args->suspend.after > c->x->steps_saved);
+static bool has_lost_steps(const struct execution *x, const struct suspend_command *a) {
+  return a->known_steps && (a->known_steps > x->step_count || a->after > x->steps_saved);
 }
 
 /* A dry run doesn't see the wait that the same request opens, so it would ask for no open steps. Each run of the
@@ -124,9 +125,9 @@ static void prefetch_open_steps(struct command_call *c) {
   (void)!tx_scan_open(c->tx, INDEX_step_open, &from, false, c->x->open_steps + 1, &ignored);
 }
 
-static enum ff_rc run(struct command_call *c) {
-  struct suspension_plan p = {.has_news = false};
-  TRY(command_begin(c));
+enum ff_rc command_suspend_run(struct command_call *c, const struct suspend_command *a,
+                               bool has_staged_steps) {
+  struct suspension_plan p = {.args = a, .has_staged_steps = has_staged_steps};
   struct execution *x = c->x;
   uint64_t saved = x->steps_saved;
   prefetch_open_steps(c);
@@ -135,15 +136,15 @@ static enum ff_rc run(struct command_call *c) {
   enum ff_rc worst = check_finished(c, &p);
   tx_note(check_open(c, &p), &worst);
   TRY(worst);
-  x->replays_before = has_lost_steps(c) ? 0 : c->args->suspend.after + 1;
-  if (has_lost_steps(c)) {
+  x->replays_before = has_lost_steps(x, a) ? 0 : a->after + 1;
+  if (has_lost_steps(x, a)) {
     command_invalidate_history(x);
     p.has_news = true;
   }
-  p.has_news |= text_nonempty(x->cancel_asked) && !c->args->suspend.cancel_seen;
+  p.has_news |= text_nonempty(x->cancel_asked) && !a->cancel_seen;
   /* More children than are open can never finish. Then only the other steps wake the run, if it has any. */
   if (p.children > x->open_children) p.children = p.shown ? 0 : x->open_children;
-  p.has_news |= !p.shown && !p.children && x->steps_saved > c->args->suspend.after;
+  p.has_news |= !p.shown && !p.children && x->steps_saved > a->after;
   if (!p.has_news && !p.shown && !p.children)
     return error_field(c->e, FF_CODE_invalid_input, "type",
                        "cannot suspend a run that has nothing to wait for; open a wait first");
@@ -157,6 +158,11 @@ static enum ff_rc run(struct command_call *c) {
   if (p.timer && p.timer->due_is_date) execution_add_date(c->tx, x, DATE_DELAY);
   await_steps(c, &p);
   return FF_OK;
+}
+
+static enum ff_rc run(struct command_call *c) {
+  TRY(command_begin(c));
+  return command_suspend_run(c, &c->args->suspend, false);
 }
 
 const struct command_code command_suspend = {NULL, run};

@@ -51,23 +51,21 @@ static enum ff_rc wait_check(struct command_check *k) {
       .question = a->question,
       .approvers = a->approvers,
       .wait_ms = a->duration.is_set && !is_over ? (uint64_t)a->duration.ms : 0,
-      .until = is_over ? 1 : a->until,
-      .cleanup = true,
-      .stay = true};
-  return command_delegate(k, OP_await_step, wait);
+      .until = is_over ? 1 : a->until};
+  k->prep->delegate_args = wait;
+  return step_check_wait(k->config, wait, &k->prep->handle, k->e);
 }
 
 static enum ff_rc wait_run(struct command_call *c) {
   if (command_is_receive(&c->args->wait)) return command_receive.run(c);
   if (text_present(c->args->wait.event)) return command_listen.run(c);
   struct ff_await_step_args wait = *(const struct ff_await_step_args *)c->prep->delegate_args;
-  struct ff_await_step_result waited = {0};
   bool sleeps = !text_nonempty(wait.signal);
   TRY(command_begin_step(c, wait.name, sleeps ? FF_step_kind_sleep : FF_step_kind_signal));
   if (wait.until && wait.until < tx_now(c->tx)) wait.until = tx_now(c->tx);
   wait.behind = command_started_after(c);
   /* An existing wait is tracked, so its timer and its signal reach it without this command. */
-  if (!c->step.stored) TRY(command_run_delegate(c, &wait, &waited));
+  if (!c->step.stored) TRY(step_open_wait(&c->step, &wait));
   return command_report_step(c, wait.name);
 }
 
@@ -87,7 +85,8 @@ static enum ff_rc check_comparison(struct ff_str word, struct ff_error *e) {
 static enum ff_rc child_check(struct command_check *k) {
   const struct start_child_command *a = &k->args->start_child;
   struct ff_start_child_args *start = ARENA_NEW(k->arena, struct ff_start_child_args);
-  if (!text_nonempty(a->task))
+  bool names_queue = !k->args->protocol && a->queue.len; /* a C handler may serve every task */
+  if (!text_nonempty(a->task) && !names_queue)
     return error_field(k->e, FF_CODE_invalid_input, "task", "must not be empty");
   TRY(text_check(a->inputs_digest, "inputs_digest", DIGEST_MAX_BYTES, k->e));
   TRY(check_comparison(a->compare_input, k->e));
@@ -192,6 +191,12 @@ static enum ff_rc withdraw_run(struct command_call *c) {
     s->state = FF_step_state_withdrawn;
     TRY(mailbox_put_back(c->tx, c->x, s));
   }
+  /* A C handler without a definition receives a cancellation request this way, instead of with deliver_cancel. */
+  const struct step *s = c->step.step ? c->step.step : c->step.stored;
+  TRY(tx_get_step(c->tx, s, &s));
+  bool is_wait = step_kind_of(s) == FF_step_kind_sleep || step_kind_of(s) == FF_step_kind_signal;
+  if (!a->protocol && c->x->cancel_asked.len && is_wait && s->state == FF_step_state_withdrawn)
+    tx_edit_step(c->tx, s)->category = TEXT_LIT(WAIT_INTERRUPTED);
   return command_report_step(c, a->name);
 }
 

@@ -308,7 +308,8 @@ static void clear_cancelled_waits(struct retry_plan *p) {
     if (p->fates[i] && step_is_cancel_record(steps[i]) && steps[i]->behind < seen)
       seen = steps[i]->behind;
   for (uint32_t i = 0; i < p->steps.count; i++)
-    if (!p->fates[i] && steps[i]->state == FF_step_state_withdrawn && steps[i]->saved > seen)
+    if (!p->fates[i] && steps[i]->state == FF_step_state_withdrawn &&
+        (steps[i]->saved > seen || text_equal_c(steps[i]->category, WAIT_INTERRUPTED)))
       p->fates[i] = STEP_RETRIED;
 }
 

@@ -112,8 +112,7 @@ enum ff_rc steps_start_tracking(struct tx *tx, struct execution *x, struct step_
   return worst;
 }
 
-/* The index scan omits a step whose timer has fired in this operation. */
-static void add_staged_open(struct tx *tx, const struct execution *x, struct step_list *open) {
+void steps_add_staged_open(struct tx *tx, const struct execution *x, struct step_list *open) {
   uint32_t position = 0;
   for (const struct step *s;
        open->count < x->open_steps && (s = tx_next_staged(tx, RECORD_KIND_step, &position));)
@@ -125,7 +124,7 @@ enum ff_rc steps_stop_tracking(struct tx *tx, struct execution *x, bool complete
   struct step_list open;
   if (!x->steps_tracked) return FF_OK;
   TRY(steps_load_open(tx, x, false, &open));
-  add_staged_open(tx, x, &open);
+  steps_add_staged_open(tx, x, &open); /* whose timers have fired in this operation */
   for (uint32_t i = 0; i < open.count; i++) {
     struct step *s = tx_edit_step(tx, open.items[i]);
     TRY(step_slots_leave_line(tx, s));

@@ -1,10 +1,12 @@
 /*
  * Tracking a run's open steps, so that timers fire and signals are delivered whatever the run is doing.
  *
- * A run is tracked from its first command or claim through apply_commands until it finishes. Every open step of a
- * tracked run has a `wake_at`, which puts it into the index step_open: timers first, then throttled steps that have
- * become ready, then other steps without a timer, then children. The waits of an untracked run end only through
- * await_step.
+ * A run is tracked from its first step until it finishes. Every open step of a tracked run has a `wake_at`, which puts
+ * it into the index step_open: timers first, then throttled steps that have become ready, then other steps without a
+ * timer, then children.
+ *
+ * A run that was retried, or whose steps a low-level worker of 0.6.0 saved, becomes tracked at its next wait or claim
+ * through the worker protocol. Until then, only the wait in execution.awaited_step can end.
  */
 #ifndef OP_STEP_OPEN_STEPS_H
 #define OP_STEP_OPEN_STEPS_H
@@ -45,6 +47,8 @@ enum ff_rc steps_stop_tracking(struct tx *, struct execution *, bool completed) 
 enum ff_rc steps_load_all(struct tx *, const struct execution *, struct step_list *) MUST_USE;
 enum ff_rc steps_load_open(struct tx *, const struct execution *, bool with_children,
                            struct step_list *) MUST_USE;
+/* Adds those changed steps to a list from steps_load_open without children. */
+void steps_add_staged_open(struct tx *, const struct execution *, struct step_list *);
 /* The finished steps whose seq is above `after`, in order. `after` must be below execution.steps_saved. */
 enum ff_rc steps_open_finished(struct tx *, const struct execution *, uint64_t after,
                                uint32_t expect, struct tx_scan *) MUST_USE;

@@ -28,14 +28,7 @@ enum ff_rc step_call_allow_lost_lease(struct step_call *c, struct ff_error *e) {
   return FF_OK;
 }
 
-void step_call_track_first(const struct step_call *c) {
-  bool is_first = !c->stored && c->x->step_count == 1;
-  if (is_first && !c->x->steps_tracked && c->x->lifecycle_phase != FF_lifecycle_phase_terminal)
-    c->x->steps_tracked = 1;
-}
-
 void step_call_mark_started(struct step_call *c) {
-  step_call_track_first(c);
   c->step->started_epoch = c->handle->lease_epoch;
   step_track(c->x, c->step);
 }

@@ -28,8 +28,6 @@ static inline bool step_is_only_started(const struct step *s) {
 
 /* Sets c->lease_lost if the caller's lease is lost and may still write steps. */
 enum ff_rc step_call_allow_lost_lease(struct step_call *, struct ff_error *) MUST_USE;
-/* A worker that claimed the run without steps must be able to send commands afterwards. */
-void step_call_track_first(const struct step_call *);
 /* Marks c->step as started under the caller's lease. */
 void step_call_mark_started(struct step_call *);
 

@@ -21,6 +21,7 @@
 #include "base/debug_invariant.h"
 #include "op/hooks.h"
 #include "op/step/cause.h"
+#include "op/step/lenient.h"
 #include "op/step/open_steps.h"
 #include "op/step/race_warnings.h"
 #include "op/step/recorded_calls.h"
@@ -125,7 +126,8 @@ void step_call_write(struct step_call *c, struct ff_str name, struct ff_str key,
   if (behind > s->behind) s->behind = behind;
   s->attempt_index = x->attempt_index;
   if (c->stored) return;
-  x->step_count++;
+  if (!x->step_count++ && !x->steps_tracked && x->lifecycle_phase != FF_lifecycle_phase_terminal)
+    x->steps_tracked = TRACKED_WITH_PROTOCOL_1;
   s->began_at = before(c->tx, took_ms);
 }
 
@@ -282,8 +284,8 @@ static void schedule_retry(struct step_call *c, const struct ff_fail_step_args *
   c->step->next_try_at = at;
   r->pause_ms = (uint64_t)pause_ms;
   r->outcome = FF_outcome_retry_scheduled;
-  /* `ff step` sends this encoding. Its commands may run concurrently, and released versions of it
-   * cannot handle a suspension here, so it repeats the call without the encoding when it is ready. */
+  /* The `ff step` of 0.6.0 sends this encoding. It cannot handle a suspension here, so it repeats the call without the
+   * encoding when it is ready. */
   bool suspends = r->rate_limited && !text_equal_c(a->result_encoding, "output");
   if (pause_ms <= PAUSE_KEPT_MS && !suspends) return;
   execution_delay(c->tx, c->x, at);
@@ -293,14 +295,15 @@ static void schedule_retry(struct step_call *c, const struct ff_fail_step_args *
   r->outcome = FF_outcome_delayed;
 }
 
-/* A result that does not fit is dropped, and the reason says so. */
-static void fail_permanently(struct step_call *c, const struct ff_fail_step_args *a) {
-  struct ff_str reason = a->reason;
-  step_end(c->tx, c->x, c->step, FF_step_state_failed);
-  if (a->result.ptr && !too_large(c, a->result.len, &reason))
-    step_put_result(c->tx, c->x, c->step, a->result, a->result_encoding);
-  c->step->reason = reason;
-  c->step->category = a->category;
+void step_call_fail(struct step_call *c, struct ff_bytes output, struct ff_str encoding) {
+  struct step *s = c->step;
+  struct ff_failure failure = {s->category, s->reason, s->details};
+  step_end(c->tx, c->x, s, FF_step_state_failed);
+  if (output.ptr && !too_large(c, output.len, &failure.message))
+    step_put_result(c->tx, c->x, s, output, encoding);
+  s->category = failure.type;
+  s->reason = failure.message;
+  s->details = failure.details;
 }
 
 static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -333,7 +336,7 @@ static enum ff_rc fail_run(struct tx *tx, const void *args, const void *prep, vo
     if (again && !repeated) step_log_failure(tx, c.x, c.step, a->took_ms);
     c.step->max_attempts = retry_max_attempts(&retry);
     if (again) schedule_retry(&c, a, retry_backoff_ms(tx, &retry, c.step->tries - 1), r);
-    else fail_permanently(&c, a);
+    else step_call_fail(&c, a->result, a->result_encoding);
     step_track(c.x, c.step);
     TRY(run_stream_step_finished(tx, c.x, c.step));
   }

@@ -53,6 +53,9 @@ void step_call_write(struct step_call *, struct ff_str name, struct ff_str key, 
 enum ff_rc step_call_save(struct step_call *, struct ff_bytes result,
                           struct ff_str encoding) MUST_USE;
 
+/* Fails c->step permanently with its last error. Output that does not fit is dropped, and the reason says so. */
+void step_call_fail(struct step_call *, struct ff_bytes output, struct ff_str encoding);
+
 /* Gives the step its final state. */
 void step_end(struct tx *, struct execution *, struct step *, enum ff_step_state);
 /* A result of up to 64 KiB is stored inline in the step. */
@@ -63,11 +66,18 @@ static inline uint32_t retry_max_attempts(const struct retry_policy *retry) {
   return !retry->present ? 1 : retry->max_retries + (retry->max_retries < UINT32_MAX);
 }
 
-/* ---- waiting (await_step.c) ---- */
+/* ---- waiting (wait.c) ---- */
+
+enum ff_rc step_check_wait(const struct op_config *, const struct ff_await_step_args *,
+                           struct handle_body *, struct ff_error *) MUST_USE;
+/* Call after step_call_read. Opens the wait unless it is open, and ends it if its signal or its time has come. */
+enum ff_rc step_open_wait(struct step_call *, const struct ff_await_step_args *) MUST_USE;
+/* The category of a wait that was withdrawn for a cancellation request without a record. A retry reopens it. */
+#define WAIT_INTERRUPTED "CancelAsked"
 
 /* The step that an execution waits in; NULL = none. */
 enum ff_rc step_awaited(struct tx *, const struct execution *, const struct step **) MUST_USE;
-/* Records that the wait has elapsed, in the commit that resumes the run. */
+/* Records that the wait of an untracked run has elapsed, in the commit that resumes the run. */
 enum ff_rc step_wait_over(struct tx *, struct execution *, const struct step *) MUST_USE;
 /* Finishes a sleep, or times out a wait for a signal. */
 enum ff_rc step_time_is_over(struct tx *, struct execution *, struct step *) MUST_USE;

@@ -29,7 +29,8 @@ void roster_add(struct arena *arena, struct roster *roster, const struct worker 
   roster->items[roster->count++] = (struct roster_entry){.worker = w, .tasks = version->tasks};
 }
 
-enum ff_rc roster_load(struct tx *tx, struct ff_str without, struct roster *roster) {
+static enum ff_rc load_workers(struct tx *tx, struct ff_str without, bool with_tasks,
+                               struct roster *roster) {
   struct worker from = roster_key((struct ff_str){0});
   struct tx_scan scan;
   const void *record = NULL;
@@ -43,10 +44,18 @@ enum ff_rc roster_load(struct tx *tx, struct ff_str without, struct roster *rost
   *roster = (struct roster){.items = ARENA_ARRAY(tx_arena(tx), struct roster_entry, stored),
                             .versions = ARENA_ARRAY(tx_arena(tx), struct roster_entry, stored)};
   for (const struct worker *w; (w = tx_scan_next_loaded(&again));) {
-    bool counts = text_present(w->tasks) && worker_is_live(w, tx_now(tx));
+    bool counts = text_present(w->tasks) == with_tasks && worker_is_live(w, tx_now(tx));
     if (counts && !text_equal(w->worker_instance_id, without)) roster_add(tx_arena(tx), roster, w);
   }
   return FF_OK;
+}
+
+enum ff_rc roster_load(struct tx *tx, struct ff_str without, struct roster *roster) {
+  return load_workers(tx, without, true, roster);
+}
+
+enum ff_rc roster_load_taskless(struct tx *tx, struct ff_str without, struct roster *roster) {
+  return load_workers(tx, without, false, roster);
 }
 
 static int compare_with_line(const void *name, const void *line) {

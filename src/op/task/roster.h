@@ -25,6 +25,8 @@ static inline struct worker roster_key(struct ff_str instance) {
 }
 /* Leaves out the worker named `without`, if that is present. There is room for one roster_add. */
 enum ff_rc roster_load(struct tx *, struct ff_str without, struct roster *) MUST_USE;
+/* The live workers without registered tasks instead, such as `ff work`. */
+enum ff_rc roster_load_taskless(struct tx *, struct ff_str without, struct roster *) MUST_USE;
 void roster_add(struct arena *, struct roster *, const struct worker *);
 /* Absent if the worker doesn't define the task. */
 struct ff_str roster_entry_definition(const struct roster_entry *, struct ff_str task);

@@ -18,6 +18,18 @@ static bool has_successor(const struct roster *others, struct ff_str task, struc
   return false;
 }
 
+/* A worker without definitions doesn't register its handlers, so only a replica is known to have the same ones. */
+static bool has_replica(const struct roster *others, const struct worker *stopping) {
+  for (size_t i = 0; i < others->count; i++) {
+    const struct worker *other = others->items[i].worker;
+    if (!other->stopping && text_equal(other->worker_id, stopping->worker_id) &&
+        text_equal(other->lanes, stopping->lanes) &&
+        text_equal(other->capabilities, stopping->capabilities))
+      return true;
+  }
+  return false;
+}
+
 static enum ff_rc can_hand_over(struct tx *tx, const struct roster *others,
                                 const struct ff_handle *handle, bool *can) {
   const struct op_config *config = tx_config(tx);
@@ -45,11 +57,13 @@ enum ff_rc handover_list(struct tx *tx, const struct worker *stopping, struct ff
   enum ff_rc worst = FF_OK;
   *out = (struct ff_handover_leases){items, 0};
   /* Workers that stop together all report it before their second heartbeat, so the first one finds no successors. */
+  bool has_tasks = text_present(stopping->tasks);
   if (leases.count && stopping->stopping)
-    TRY(roster_load(tx, stopping->worker_instance_id, &others));
+    TRY((has_tasks ? roster_load : roster_load_taskless)(tx, stopping->worker_instance_id,
+                                                         &others));
   for (uint32_t i = 0; others.count && i < leases.count; i++) {
-    bool can = false;
-    enum ff_rc rc = can_hand_over(tx, &others, &leases.items[i].handle, &can);
+    bool can = !has_tasks && has_replica(&others, stopping);
+    enum ff_rc rc = has_tasks ? can_hand_over(tx, &others, &leases.items[i].handle, &can) : FF_OK;
     if (rc != FF_UNREADABLE) tx_note(rc, &worst); /* a corrupt run must not fail the heartbeat */
     if (can) items[out->count++].index = i;
   }

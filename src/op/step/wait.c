@@ -1,8 +1,8 @@
 /*
- * await_step: a step that waits for a time, a signal or an answer. No worker holds the run meanwhile.
+ * Opens and ends a step that waits for a time, a signal or an answer.
  *
- * The first call saves the condition and the deadline in the step. The commit that resumes the run also saves the
- * outcome there, so every later invocation sees the same outcome.
+ * The step stores its condition and its deadline when it opens. The commit that resumes the run also saves the outcome
+ * there, so every later invocation sees the same outcome.
  */
 #include "op/hooks.h"
 #include "op/step/approvers.h"
@@ -160,16 +160,14 @@ enum ff_rc step_take(struct tx *tx, struct execution *x, struct step *s, const s
   return step_note_lapse(tx, x, s);
 }
 
-/* ---- the call ---- */
+/* ---- opening a wait ---- */
 
 static struct ff_str signal_of(const struct ff_await_step_args *a) {
   return a->approvers.count && !a->signal.len ? a->name : a->signal;
 }
 
-static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
-                          struct arena *arena, struct ff_error *e) {
-  const struct ff_await_step_args *a = args;
-  (void)arena;
+enum ff_rc step_check_wait(const struct op_config *config, const struct ff_await_step_args *a,
+                           struct handle_body *handle, struct ff_error *e) {
   TRY(text_check(a->signal, "signal", SIGNAL_MAX_BYTES, e));
   TRY(text_check(a->question, "question", QUESTION_MAX_BYTES, e));
   TRY(approvers_check(a, e));
@@ -184,7 +182,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   if (!a->wait_ms && !a->until && !text_nonempty(signal_of(a)))
     return error_field(e, FF_CODE_invalid_input, "wait_ms",
                        "a sleep needs a duration (wait_ms) or an end time (until)");
-  return step_call_prepare(config, &a->handle, a->name, a->key, prep, e);
+  return step_call_prepare(config, &a->handle, a->name, a->key, handle, e);
 }
 
 /* The oldest unread signal with that name. */
@@ -213,76 +211,29 @@ static void begin_wait(struct tx *tx, struct step *s, const struct ff_await_step
   s->due_is_date = a->until > now;
 }
 
-/* A counter that increases whenever something happens that may end a wait. */
-static uint64_t news_of(const struct execution *x) { return 1 + x->mail_seq + x->steps_saved; }
-
-static void suspend_run(struct tx *tx, struct execution *x, const struct step *s,
-                        const struct ff_await_step_args *a, bool began) {
-  execution_delay(tx, x, s->due_at ? s->due_at : STEP_FOREVER);
-  if (a->until && (began || a->news)) execution_add_date(tx, x, DATE_DELAY);
-  x->awaited_step = s->name;
-  x->awaited_key = s->step_key;
-  x->awaited_signal = s->signal;
-  x->awaits_any = a->news != 0;
-  x->awaited_children = a->news ? a->children : 0;
-  if (!uuid_is_nil(s->child_id)) x->awaited_children = 1; /* a child was started under that name */
-  if (is_sleep(s)) return;
-  if (text_nonempty(s->signal))
-    x->wait_status =
-        s->question.len ? FF_run_status_awaiting_approval : FF_run_status_awaiting_signal;
-  x->blocking_detail =
-      text_nonempty(s->question)
-          ? arena_printf(tx_arena(tx), "waiting for an answer: " TEXT_FMT, TEXT_ARG(s->question))
-          : arena_printf(tx_arena(tx), "waiting for signal \"" TEXT_FMT "\"", TEXT_ARG(s->signal));
-}
-
-static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *result,
-                      struct ff_error *e) {
-  const struct ff_await_step_args *a = args;
-  struct ff_await_step_result *r = result;
-  struct step_call c = {.tx = tx, .handle = prep};
+enum ff_rc step_open_wait(struct step_call *c, const struct ff_await_step_args *a) {
+  struct tx *tx = c->tx;
   const struct mail *mail = NULL;
-  TRY(step_call_read(&c, a->name, a->key, e));
-  bool waits = c.stored && c.stored->state == FF_step_state_waiting;
-  bool refused = text_nonempty(c.read->cancel_asked) && !a->cleanup;
-  bool has_approvers = waits ? step_has_approvers(c.stored) : a->approvers.count > 0;
-  /* Such a wait of an untracked run could get its answer only through the mailbox. */
-  if (has_approvers && !c.read->steps_tracked && (a->stay || a->news))
-    return error_field(e, FF_CODE_invalid_input, "approvers",
-                       "cannot be combined with stay or news");
-  if (!has_approvers) TRY(step_find_mail(tx, c.read, waits ? c.stored->signal : a->signal, &mail));
-  bool late = false;
-  if (mail && !c.stored && text_nonempty(a->question)) TRY(is_late(tx, c.read, a->signal, &late));
-  step_call_write(&c, a->name, a->key, a->behind, 0);
-  if (late) TRY(step_drop_mail(tx, c.x, a->signal));
-  r->outcome = FF_outcome_duplicate;
-  if (c.step) {
-    r->outcome = FF_outcome_created;
-    if (!waits) begin_wait(tx, c.step, a);
-    if (has_approvers) TRY(approvers_set_aside_early(tx, c.x, c.step));
-    if (refused) {
-      r->outcome = FF_outcome_cancelled;
-      c.step->asked_at = 0;
-    } else if (mail && !late) {
-      TRY(step_take(tx, c.x, c.step, mail));
-      c.x->mail_count--;
-      tx_delete_mail(tx, mail);
-    } else if (c.step->due_at && c.step->due_at <= tx_now(tx)) {
-      TRY(step_time_is_over(tx, c.x, c.step));
-    } else {
-      bool stays = a->stay || (a->news && a->news != news_of(c.x));
-      r->outcome = stays ? FF_outcome_accepted : FF_outcome_delayed;
-      if (!is_sleep(c.step) && !c.step->asked_at) c.step->asked_at = tx_now(tx);
-      if (!stays) suspend_run(tx, c.x, c.step, a, !waits);
-    }
-    step_track(c.x, c.step);
+  bool is_open = c->stored && c->stored->state == FF_step_state_waiting, late = false;
+  bool has_approvers = is_open ? step_has_approvers(c->stored) : a->approvers.count > 0;
+  if (!has_approvers)
+    TRY(step_find_mail(tx, c->read, is_open ? c->stored->signal : a->signal, &mail));
+  if (mail && !c->stored && text_nonempty(a->question)) TRY(is_late(tx, c->read, a->signal, &late));
+  step_call_write(c, a->name, a->key, a->behind, 0);
+  if (late) TRY(step_drop_mail(tx, c->x, a->signal));
+  struct step *s = c->step;
+  if (!s) return FF_OK;
+  if (!is_open) begin_wait(tx, s, a);
+  if (has_approvers) TRY(approvers_set_aside_early(tx, c->x, s));
+  if (mail && !late) {
+    TRY(step_take(tx, c->x, s, mail));
+    c->x->mail_count--;
+    tx_delete_mail(tx, mail);
+  } else if (s->due_at && s->due_at <= tx_now(tx)) {
+    TRY(step_time_is_over(tx, c->x, s));
+  } else if (!is_sleep(s) && !s->asked_at) {
+    s->asked_at = tx_now(tx);
   }
-  r->lease_expires_at = r->outcome == FF_outcome_delayed ? 0 : c.x->lease_expires_at;
-  r->cancel_asked = c.x->cancel_asked;
-  r->news = news_of(c.x);
-  step_view(c.step ? c.step : c.stored, &r->step);
+  step_track(c->x, s);
   return FF_OK;
 }
-
-const struct op_code op_code_await_step = {sizeof(struct handle_body), prepare,
-                                           declare_prepared_execution, run};
