@@ -91,7 +91,7 @@ FF_API FF_MUST_USE enum ff_rc ff_runtime_run(struct ff_runtime *runtime, struct 
 
 /* Stops claiming runs, and gives the handlers drain_ms to return. After that time, ff_job_cancelled is true and the
  * leases are not renewed (Q-8). A step that is running can still save its result. The next step or wait returns false,
- * and the run returns to its queue without using a retry. A task is handed over earlier if another worker can take it.
+ * and the run returns to its queue without using a retry. A run is handed over earlier if another worker can take it.
  * A second call can only shorten the time. Safe on any thread and in a signal handler. */
 FF_API void ff_runtime_stop(struct ff_runtime *runtime, uint32_t drain_ms);
 
@@ -196,8 +196,8 @@ FF_API void ff_step_save(struct ff_step_run *step, struct ff_bytes result);
 FF_API void ff_step_fail(struct ff_step_run *step, const char *category, const char *format, ...)
     FF_PRINTF(3, 4);
 
-/* read_step for handlers that keep steps with save_step (step.h), not with these. Steps that earlier passes have ended
- * are mostly answered without a call. Clear the result, at the latest before the handler returns. */
+/* Calls read_step and marks the step as used, for handlers that call save_step (step.h) themselves. Clear the result,
+ * at the latest before the handler returns. */
 FF_API FF_MUST_USE enum ff_rc ff_job_read_step(struct ff_job *job, struct ff_str name,
                                                struct ff_str key,
                                                struct ff_read_step_result *result,
@@ -257,7 +257,7 @@ FF_API void ff_job_again(struct ff_job *job, struct ff_bytes input);
 struct ff_job_ending {
   uint8_t outcome; /* what the operation that ended it has answered: completed, retry_scheduled,
                       terminal_failed, delayed, moved, cancelled, suspended; none: nothing is recorded */
-  int64_t delay_until;   /* of retry_scheduled; 0 for a task of ff_runtime_task */
+  int64_t delay_until;   /* of retry_scheduled */
   struct ff_error error; /* of none: why; rc FF_OK when the lease was lost without a word */
 };
 typedef void (*ff_job_end_fn)(struct ff_job *job, const struct ff_job_ending *ending, void *user);

@@ -22,12 +22,8 @@ void apart_wait(struct ff_runtime *r, pthread_cond_t *cond) {
   else pthread_cond_wait(cond, &r->lock);
 }
 
-/* A run that killed a worker despite having its own process may do so again. */
 static int64_t alone_us(const struct ff_job *job) {
-  if (job->invocation) return (int64_t)job->invocation->alone_ms * 1000;
-  const struct ff_kept_steps *kept = job_kept(job);
-  bool harmless = job->runtime->options.apart && kept->deaths < 2;
-  return harmless ? 0 : (int64_t)kept->alone_ms * 1000;
+  return (int64_t)job->invocation->alone_ms * 1000;
 }
 
 void apart_claimed(struct ff_job *job) {

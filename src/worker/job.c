@@ -62,30 +62,19 @@ static void count_idle_time(struct ff_runtime *r, bool is_idle, int64_t since_us
 static void claim(struct ff_job *job) {
   struct ff_runtime *r = job->runtime;
   const struct ff_runtime_options *o = &r->options;
-  struct ff_claim_task_args args = FF_ARGS(claim_task);
-  args.lane_ids = (struct ff_strs){job->lanes, o->lane_ids.count};
-  args.capabilities = o->capabilities;
-  args.kinds = o->kinds;
-  args.worker_id = o->worker_id;
-  args.worker_instance_id = o->worker_instance_id;
-  args.lease_ttl_ms = o->lease_ttl_ms;
-  args.max_wait_ms = claim_wait_ms(r);
-  args.request_id = job_next_request(job);
-  args.apart = o->apart || !r->busy;
+  uint64_t wait_ms = claim_wait_ms(r);
+  job_next_request(job);
   bool was_idle = !r->busy;
   int64_t begun_us = 0; /* when the store did not answer for the first time */
   for (int64_t pause = 50;; pause = pause < PAUSE_MAX_MS / 2 ? 2 * pause : PAUSE_MAX_MS) {
     struct ff_error error;
     int64_t since_us = clock_boot_us();
     api_waits_until(&r->stop);
-    enum ff_rc rc = r->tasks.count ? task_claim(job, args.max_wait_ms, &error)
-                                   : ff_claim_task(r->engine, &args, &job->claimed, &error);
+    enum ff_rc rc = task_claim(job, wait_ms, &error);
     api_waits_until(NULL);
     if (rc == FF_OK) {
-      if (job->claimed.outcome == FF_outcome_claimed) job->task = &job->claimed.task;
       job_hold(job, since_us);
-      if (o->exit_when_idle_ms)
-        count_idle_time(r, was_idle && !job->task, since_us, args.max_wait_ms);
+      if (o->exit_when_idle_ms) count_idle_time(r, was_idle && !job->task, since_us, wait_ms);
       return;
     }
     if (!begun_us) begun_us = clock_monotonic_us();
@@ -125,7 +114,6 @@ static void begin(struct ff_job *job) {
 static void leave_to_others(struct ff_job *job) {
   struct ff_runtime *r = job->runtime;
   const struct ff_task *task = job->task;
-  int64_t claimed_ms = task->lease_expires_at - (int64_t)r->options.lease_ttl_ms; /* by the store's clock */
   uint64_t claims = task->lease_epoch < STRANGE_CLAIMS ? task->lease_epoch : STRANGE_CLAIMS;
   int64_t now_us = clock_monotonic_us(), told_us = atomic_load(&r->strange_told_us);
   if (!told_us || now_us - told_us > STRANGE_TOLD_US) {
@@ -135,20 +123,19 @@ static void leave_to_others(struct ff_job *job) {
                 "\"; leaving the run for other workers",
                 task->execution_id.text, TEXT_ARG(task->execution_kind));
   }
-  ff_job_delay(job, claimed_ms + (STRANGE_MS << claims));
+  task_release(job, STRANGE_MS << claims);
 }
 
 static void run_handler(struct ff_job *job) {
   const struct handler *handler = handler_of(job->runtime, job->task->execution_kind);
   begin(job);
-  job_hear_cancel(job, job_kept(job)->cancel_asked);
   if (!handler) {
     leave_to_others(job);
     return;
   }
-  if (job->invocation && !task_begin_invocation(job)) return;
+  if (!task_begin_invocation(job)) return;
   atomic_store(&job->at_work, true);
-  if (job->invocation) task_set_current_job(job);
+  if (job_has_definition(job)) task_set_current_job(job);
   int code = handler->fn(job, handler->user);
   task_set_current_job(NULL);
   atomic_store(&job->at_work, false);
@@ -170,7 +157,7 @@ void *job_main(void *user) {
     if (!job->task) continue;
     if (atomic_load(&r->given_up)) { /* claimed when time was over: at once for others */
       begin(job);
-      ff_job_delay(job, 1);
+      task_release(job, 0);
       job_report(job);
     } else {
       apart_begin(job);

@@ -1,9 +1,8 @@
 /*
  * Renewing the leases of all jobs in one call, and asking in between whether they still stand.
  *
- * A lease is lost when the store says so, or when it has not answered for the whole length of the lease (WK-31). Who
- * stood still, because the machine slept or the process was stopped, could not ask: that time does not count. What is
- * asked writes nothing: it is how a handler hears soon that its work is no longer wanted.
+ * A lease is lost only when the store rejects its renewal, because the store gives workers time to renew after an
+ * outage (WK-31). A check writes nothing, and tells a handler promptly that its work is no longer wanted.
  */
 #include "worker/worker.h"
 
@@ -29,14 +28,6 @@ void job_lose_lease(struct ff_job *job) {
   atomic_store(&job->lost, true);
   job_tell_cancelled(job);
   pthread_mutex_unlock(&job->runtime->lock);
-}
-
-void runtime_grant_time(struct ff_runtime *r) {
-  int64_t until_us = clock_boot_us() + ttl_us(r);
-  pthread_mutex_lock(&r->lock);
-  for (uint32_t i = 0; i < r->options.max_concurrent; i++)
-    if (r->jobs[i].held && r->jobs[i].good_until_us < until_us) r->jobs[i].good_until_us = until_us;
-  pthread_mutex_unlock(&r->lock);
 }
 
 /* To ask: those not heard of for a while. Most jobs are over before that. */
@@ -68,10 +59,8 @@ static void settle(struct asked asked, const struct ff_renew_slot *slot, struct 
     job_hear_cancel(job, cancel_asked);
     return;
   }
-  /* The store gives workers time to renew after an outage, so a task keeps its run until a renewal is rejected. */
-  bool has_expired = !job->runtime->tasks.count && clock_boot_us() >= job->good_until_us;
-  if ((slot && !job_error_passes(&slot->error)) || has_expired) {
-    const char *outcome = slot ? ff_error_context_get(&slot->error, "terminal_outcome") : NULL;
+  if (slot && !job_error_passes(&slot->error)) {
+    const char *outcome = ff_error_context_get(&slot->error, "terminal_outcome");
     job->cancelled = outcome && strcmp(outcome, "cancelled") == 0;
     atomic_store(&job->lost, true);
     job_tell_cancelled(job);
@@ -83,12 +72,10 @@ static bool renew_some(struct ff_runtime *r, bool check_only, const struct ff_re
                        const struct asked *asked, size_t count) {
   struct ff_renew_many_args args = FF_ARGS(renew_many);
   struct ff_renew_many_result result = {0};
-  int64_t since_us = clock_boot_us(), awake_us = clock_monotonic_us();
+  int64_t since_us = clock_boot_us();
   args.items = (struct ff_renew_items){items, count};
   args.check_only = check_only;
   bool answered = ff_renew_many(r->engine, &args, &result, NULL) == FF_OK;
-  int64_t slept_us = clock_boot_us() - since_us - (clock_monotonic_us() - awake_us);
-  if (!answered && slept_us > CHECK_US) runtime_grant_time(r); /* the connection died in its sleep */
   pthread_mutex_lock(&r->lock);
   for (size_t i = 0; i < count; i++)
     settle(asked[i], answered ? &result.slots.items[i] : NULL,

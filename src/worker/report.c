@@ -2,7 +2,7 @@
  * Telling the engine how an attempt ended, until it is known to have heard.
  *
  * A call whose outcome is unknown is repeated as it was: the handle makes it safe (WK-33, WK-34). The
- * lease is kept meanwhile. A completion takes the next task in the same commit.
+ * lease is kept meanwhile. A command that ends the invocation claims the next run in the same commit.
  */
 #include "worker/task/task.h"
 
@@ -26,8 +26,6 @@ void job_drop(struct ff_job *job) {
   if (job->steps) job_free_steps(job);
   ff_clear(&job->commands.claim);
   job->invocation = NULL;
-  ff_clear(&job->claimed);
-  ff_clear(&job->fused);
   job->task = NULL;
 }
 
@@ -74,61 +72,6 @@ static bool lease_is_lost(struct ff_job *job) {
   return atomic_load(&job->lost);
 }
 
-static struct ff_bytes result_of(const struct ff_job *job) {
-  struct ff_str text = buffer_text(&job->text);
-  return job->has_result ? (struct ff_bytes){text.ptr, text.len} : (struct ff_bytes){NULL, 0};
-}
-
-static struct ff_str encoding_of(const struct ff_job *job) {
-  return job->has_result && job->encoding[0] ? ff_text(job->encoding) : (struct ff_str){NULL, 0};
-}
-
-static enum ff_rc complete(struct ff_job *job, struct ff_job_ending *ending) {
-  struct ff_complete_args args = FF_ARGS(complete);
-  struct ff_complete_result result;
-  args.handle = job->task->handle;
-  args.result_payload = result_of(job);
-  args.result_encoding = encoding_of(job);
-  TRY(ff_complete(job->runtime->engine, &args, &result, &ending->error));
-  ending->outcome = result.outcome;
-  ff_clear(&result);
-  return FF_OK;
-}
-
-static enum ff_rc complete_and_claim(struct ff_job *job, struct ff_complete_and_claim_result *next,
-                                     struct ff_job_ending *ending) {
-  const struct ff_runtime_options *o = &job->runtime->options;
-  struct ff_complete_and_claim_args args = FF_ARGS(complete_and_claim);
-  args.handle = job->task->handle;
-  args.result_payload = result_of(job);
-  args.result_encoding = encoding_of(job);
-  args.lane_ids = (struct ff_strs){job->lanes, o->lane_ids.count};
-  args.capabilities = o->capabilities;
-  args.kinds = o->kinds;
-  args.worker_id = o->worker_id;
-  args.worker_instance_id = o->worker_instance_id;
-  args.lease_ttl_ms = o->lease_ttl_ms;
-  args.request_id = ff_text(job->request);
-  args.apart = o->apart || job->runtime->busy == 1;
-  TRY(ff_complete_and_claim(job->runtime->engine, &args, next, &ending->error));
-  ending->outcome = FF_outcome_completed;
-  return FF_OK;
-}
-
-static enum ff_rc fail(struct ff_job *job, struct ff_job_ending *ending) {
-  struct ff_fail_args args = FF_ARGS(fail);
-  struct ff_fail_result result;
-  args.handle = job->task->handle;
-  args.reason = buffer_text(&job->text);
-  args.detail = job->category;
-  args.failure_class = job->failure_class;
-  TRY(ff_fail(job->runtime->engine, &args, &result, &ending->error));
-  ending->delay_until = result.delay_until;
-  ending->outcome = result.outcome;
-  ff_clear(&result);
-  return FF_OK;
-}
-
 static enum ff_rc delay(struct ff_job *job, struct ff_job_ending *ending) {
   struct ff_delay_args args = FF_ARGS(delay);
   struct ff_delay_result result;
@@ -150,39 +93,18 @@ static enum ff_rc wait_children(struct ff_job *job, struct ff_job_ending *ending
   return FF_OK;
 }
 
-static enum ff_rc cancel(struct ff_job *job, struct ff_job_ending *ending) {
-  struct ff_cancel_args args = FF_ARGS(cancel);
-  struct ff_cancel_result result;
-  args.handle = job->task->handle;
-  args.reason = buffer_text(&job->text);
-  TRY(ff_cancel(job->runtime->engine, &args, &result, &ending->error));
-  ending->outcome = result.outcome;
-  ff_clear(&result);
-  return FF_OK;
-}
-
 /* How an end is told, and what came of it. */
 struct report {
-  bool alone; /* a completion takes no next task; said once, it stays so: a repeat is the same call */
-  struct ff_complete_and_claim_result next; /* may have a task, of a completion */
+  bool alone; /* the command claims no next run; said once, it stays so: a repeat is the same call */
   struct ff_job_ending ending;
 };
 
+/* No command waits until a date or for the dependencies of a flow. */
 static enum ff_rc say(struct ff_job *job, struct report *r) {
-  if (job->invocation && task_ends_with_command(job))
-    return task_send_ending(job, !r->alone, &r->ending);
-  switch (job->end) {
-  case JOB_RETURNED:
-    return r->alone || job->invocation ? complete(job, &r->ending)
-                                       : complete_and_claim(job, &r->next, &r->ending);
-  case JOB_FAILED: return fail(job, &r->ending);
-  case JOB_DELAYED: return delay(job, &r->ending);
-  case JOB_CHILDREN: return wait_children(job, &r->ending);
-  case JOB_CANCELLED: return cancel(job, &r->ending);
-  case JOB_WAITING:
-  case JOB_RELEASED: break; /* only tasks end like this */
-  case JOB_SUSPENDED: r->ending.outcome = FF_outcome_suspended; break;
-  }
+  if (job->end == JOB_DELAYED) return delay(job, &r->ending);
+  if (job->end == JOB_CHILDREN) return wait_children(job, &r->ending);
+  if (job->end != JOB_SUSPENDED) return task_send_ending(job, !r->alone, &r->ending);
+  r->ending.outcome = FF_outcome_suspended;
   return FF_OK;
 }
 
@@ -200,12 +122,13 @@ static bool fail_instead(struct ff_job *job, const struct ff_error *error) {
 
 /* Until the engine has heard it, refuses it, or the lease is lost. */
 static void say_until_heard(struct ff_job *job, struct report *r) {
+  int64_t since_us = clock_monotonic_us();
   for (int64_t pause = 50; job->end == JOB_SUSPENDED || !lease_is_lost(job);
        pause = pause < 500 ? 2 * pause : 1000) {
     r->ending.error = (struct ff_error){0};
     if (say(job, r) == FF_OK) return;
     if (fail_instead(job, &r->ending.error)) continue;
-    if (!job_error_passes(&r->ending.error)) {
+    if (!job_error_passes(&r->ending.error) || runtime_is_out_of_patience(job->runtime, since_us)) {
       const struct ff_error *why = &r->ending.error;
       runtime_log(job->runtime, FF_LOG_WARN, "%s attempt %u: could not record the outcome: %s%s%s",
                   job->task->execution_id.text, job->task->attempt_index, ff_code_name(why->code),
@@ -241,12 +164,11 @@ void job_report(struct ff_job *job) {
   int64_t since_us = clock_boot_us();
   job_next_request(job);
   say_until_heard(job, &report);
-  if (job->invocation && report.ending.outcome == FF_outcome_none) task_settle(job);
+  if (report.ending.outcome == FF_outcome_none && !job_error_passes(&report.ending.error))
+    task_settle(job);
   look_at_others(job);
   if (job->on_end) job->on_end(job, &report.ending, job->on_end_user);
   job_drop(job);
-  job->fused = report.next;
-  if (report.next.outcome == FF_outcome_claimed) job->task = &job->fused.task;
   if (job->commands.next_claim.runs.count) {
     job->commands.claim = job->commands.next_claim;
     job->commands.next_claim = (struct ff_apply_commands_result){0};

@@ -272,13 +272,6 @@ static bool all_ended(struct ff_runtime *r) {
   return ended;
 }
 
-/* Until then, or until somebody has something to say. False: it was much later, and no lease could be renewed. */
-static bool wait_until(struct ff_runtime *r, int64_t at_us) {
-  int64_t left_us = at_us - clock_boot_us();
-  (void)park_wait(&r->wake, left_us > 0 ? left_us : 0);
-  return clock_boot_us() - at_us < (int64_t)r->options.lease_ttl_ms * 1000 / 3;
-}
-
 /* Renews the leases and the registration; answers in how many us to do it again: sooner when the store
  * did not answer. */
 static int64_t keep_alive(struct ff_runtime *r, bool stopping) {
@@ -320,7 +313,9 @@ static void watch(struct ff_runtime *r) {
       if (!stopped_at) begin_no_more(r);
       if (!stopped_at) stopped_at = now;
       if (drain_ms != UINT32_MAX) end = stopped_at + (int64_t)drain_ms * 1000;
-      atomic_store(&r->tasks.drain_ends_us, end);
+      int64_t step_grace_us = (int64_t)atomic_load(&r->tasks.step_grace_ms) * 1000;
+      bool is_shorter = step_grace_us && stopped_at + step_grace_us < end;
+      atomic_store(&r->tasks.drain_ends_us, is_shorter ? stopped_at + step_grace_us : end);
     }
     if (now >= end) {
       if (!atomic_load(&r->given_up)) give_up(r);
@@ -328,11 +323,10 @@ static void watch(struct ff_runtime *r) {
     }
     if (now >= round_at) round_at = clock_boot_us() + keep_alive(r, stopped_at != 0);
     int64_t check_at = look(r, &looked_us), next = round_at < end ? round_at : end;
-    int64_t heartbeat_at = r->tasks.count ? task_send_heartbeat(r) : INT64_MAX;
+    int64_t heartbeat_at = task_send_heartbeat(r);
     if (heartbeat_at < next) next = heartbeat_at;
-    if (wait_until(r, check_at < next ? check_at : next)) continue;
-    runtime_grant_time(r);
-    if (!atomic_load(&r->given_up)) round_at = 0;
+    int64_t left_us = (check_at < next ? check_at : next) - clock_boot_us();
+    (void)park_wait(&r->wake, left_us > 0 ? left_us : 0);
   }
 }
 

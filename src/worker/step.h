@@ -1,5 +1,5 @@
 /*
- * State shared by the steps of a job (step.c, wait.c and task/).
+ * State shared by the steps of a job (step.c, wait.c, concurrent_steps.c and task/).
  */
 #ifndef WORKER_STEP_H
 #define WORKER_STEP_H
@@ -20,50 +20,28 @@ struct run {
   bool ended, is_child;
   bool is_in_loop;        /* the last call began an attempt, so the next one is the same loop's condition */
   const char *given_name, *given_key; /* the caller's pointers, which are only compared */
-
-  /* Only for tasks. */
   bool is_stored;
   bool is_blocked; /* the step is open, and has to wait */
+  int64_t due_at;  /* of its retry, by the store's clock */
   bool has_timed_out;
+  bool has_failure_details;
   struct ff_str failure_type;
   struct ff_str inputs_digest; /* of a child that an earlier invocation started */
 };
 
 enum { RUN_BUCKETS = 512 };
 
-struct page {
-  struct page *next;
-  struct ff_list_steps_result steps;
-  bool *used; /* which steps this invocation has used */
-};
-
 struct job_steps {
   struct arena arena;
-  struct page *pages; /* saved by earlier invocations; last page first */
-  bool more;          /* more pages remain */
   struct run *runs;   /* the steps of this invocation */
   struct run *buckets[RUN_BUCKETS]; /* the same, by name and key */
   const struct run *failed; /* the last step that failed permanently */
   uint64_t saved;     /* the number of saved steps in the run */
-  uint32_t generation;
-  uint32_t count; /* steps in `pages`, plus those that this invocation added */
+  uint32_t count; /* steps in the history, plus those that this invocation added */
   struct task_steps task;
 };
 
 struct job_steps *job_steps_of(struct ff_job *);
-
-/* ---- kept.c ---- */
-/* Starts with the steps that came with the claim. */
-void kept_begin(struct ff_job *);
-void kept_end(struct job_steps *);
-/* *out is NULL if no earlier invocation started the step. */
-enum ff_rc kept_find(struct ff_job *, struct ff_str name, struct ff_str key,
-                     const struct ff_step **out, struct ff_error *) MUST_USE;
-/* Counts a step that kept_find has not found; step_limit_exceeded if there is no room for it. */
-enum ff_rc kept_count_new(struct ff_job *, struct ff_error *) MUST_USE;
-/* Marks and logs the saved steps that the handler didn't use. They may have been renamed, and so have run again. */
-void kept_report_unused(struct ff_job *);
-void job_log_unused(const struct ff_job *, struct ff_step_names);
 
 /* ---- step.c ---- */
 /* Ends the job for this handler after a call was rejected. */
@@ -72,6 +50,9 @@ void job_give_up(struct ff_job *, const struct ff_error *);
 void job_reject_step(struct ff_job *, const struct ff_error *);
 /* False if the invocation is over. The handler then skips a call, so it can no longer complete the run. */
 bool job_may_continue(struct ff_job *);
+/* Adds a step to the invocation, with its state from the history. *out is set even after an error. */
+enum ff_rc run_open(struct ff_job *, struct ff_str name, struct ff_str key, enum ff_step_kind,
+                    struct run **out, struct ff_error *) MUST_USE;
 /* The step that a call refers to: the one in *step, or a new one, which is stored there. */
 struct run *run_select(struct ff_job *, struct ff_str name, struct ff_str key, enum ff_step_kind,
                        struct ff_step_run **step);
@@ -80,12 +61,6 @@ bool run_may_start(struct run *);
 uint64_t run_took_ms(const struct run *);
 /* The copy ends with NUL, and is valid until the invocation ends. */
 const char *run_copy_string(const struct run *, struct ff_str);
-/* Copies the step's state from the store, or from the call that just changed it. */
-bool run_learn(struct run *, const struct ff_step *);
-
-/* ---- wait.c ---- */
-/* Calls start_child. False if the invocation is over instead. */
-bool run_start_child(struct run *, struct ff_start_child_args *);
 
 /* Defines try_<operation>, which retries until the store responds, the lease is lost or the call is rejected. */
 #define TRY_CALL(op)                                                                           \

@@ -24,8 +24,8 @@ enum job_end {
   JOB_CHILDREN,
   JOB_CANCELLED,
   JOB_SUSPENDED, /* the lease has already been released */
-  JOB_WAITING,   /* a task suspends when its handler has returned */
-  JOB_RELEASED   /* a task returns to its queue */
+  JOB_WAITING,   /* the run suspends when its handler has returned */
+  JOB_RELEASED   /* the run returns to its queue */
 };
 
 struct ff_job {
@@ -36,11 +36,8 @@ struct ff_job {
   char request[64];     /* the id of the claim under way: repeated, it gives the first answer (OP-8) */
   struct ff_str *lanes; /* all of the runtime's, beginning at another one for each job */
 
-  /* What the last claim gave; either result may own the task. */
-  struct ff_claim_task_result claimed;
-  struct ff_complete_and_claim_result fused;
-  const struct ff_task *task; /* NULL = none */
-  const struct ff_invocation *invocation; /* set if the run belongs to a task of ff_runtime_task */
+  const struct ff_invocation *invocation; /* from the last claim; NULL = none */
+  const struct ff_task *task;             /* its field */
   struct job_commands commands;
 
   enum job_end end;
@@ -109,6 +106,12 @@ struct ff_runtime {
   struct ff_error fatal; /* rc FF_OK = none */
 };
 
+/* False for a handler of ff_runtime_on. It has no failure handler, so it receives a cancellation request itself. It may
+ * also call the low-level step operations, so its replays aren't compared with earlier invocations. */
+static inline bool job_has_definition(const struct ff_job *job) {
+  return job->runtime->tasks.count > 0;
+}
+
 /* ---- runtime.c ---- */
 void runtime_log(const struct ff_runtime *r, enum ff_log_level level, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -134,8 +137,6 @@ enum renewal { RENEW, ASK_OLD, ASK_ALL };
 bool runtime_renew(struct ff_runtime *r, enum renewal how);
 /* The same for one job, on its own thread. */
 void job_renew(struct ff_job *job);
-/* We stood still, and could not renew meanwhile: every lease gets its whole time to be renewed in. */
-void runtime_grant_time(struct ff_runtime *r);
 /* Handlers have had their time, or one has lost its lease: wakes who polls. Call with the lock held. */
 void job_tell_cancelled(struct ff_job *job);
 /* A call of the job has found that its lease is lost. */
@@ -147,10 +148,6 @@ void *job_main(void *job);
 void job_let_go(struct ff_job *job);
 /* False if the job already has a final ending. */
 bool job_set_final_end(struct ff_job *job, enum job_end end);
-
-/* ---- kept.c ---- */
-/* What the claim has brought of its steps. */
-const struct ff_kept_steps *job_kept(const struct ff_job *job);
 
 /* ---- apart.c ---- */
 void apart_init(struct ff_runtime *r);

@@ -57,9 +57,9 @@ static bool do_step(struct ff_job *job, const char *name) {
 
 /* ---- the worker and its run ---- */
 
-static void *run_worker(void *unused) {
-  if (ff_runtime_run(runtime, NULL) != FF_OK) abort();
-  return unused;
+static void *run_worker(void *own_runtime) {
+  if (ff_runtime_run(own_runtime, NULL) != FF_OK) abort();
+  return NULL;
 }
 
 static void start_task(struct ff_task_spec spec) {
@@ -75,7 +75,7 @@ static void start_task(struct ff_task_spec spec) {
   OK(ff_runtime_new(engine, &options, &runtime, &error));
   if (as_task) OK(ff_runtime_task(runtime, &spec, &error));
   else ff_runtime_on(runtime, "job", spec.run, NULL);
-  assert_int_equal(pthread_create(&worker, NULL, run_worker, NULL), 0);
+  assert_int_equal(pthread_create(&worker, NULL, run_worker, runtime), 0);
 }
 
 static void start_worker(ff_handler_fn handler) {
@@ -223,6 +223,47 @@ static void a_task_completes_after_the_drain_unless_it_has_noticed(void **state)
   join_worker();
   start_worker(returns_when_stopped);
   expect_end(FF_run_status_completed, "ab");
+}
+
+static int is_paused_in_its_first_step(struct ff_job *job, void *user) {
+  (void)user;
+  if (!invocations++)
+    OK(ff_pause_run(engine, FF_WITH(pause_run, .execution_id = ff_text(run_id.text)), NULL,
+                    &error));
+  return !(do_step(job, "a") && do_step(job, "b"));
+}
+
+static void a_pause_releases_the_run_before_its_next_step(void **state) {
+  (void)state;
+  expect_run(is_paused_in_its_first_step, FF_run_status_paused, "a");
+}
+
+/* Without a handover, the first invocation would never end, because its worker's drain has no limit. */
+static int steps_until_handed_over(struct ff_job *job, void *user) {
+  (void)user;
+  if (invocations++) return !do_step(job, "b");
+  stage = 1;
+  for (int i = 0;; i++) {
+    struct ff_step_run *step = NULL;
+    char key[16];
+    snprintf(key, sizeof key, "%d", i);
+    while (ff_job_step(job, "tick", key, &step)) usleep(50000), ff_step_save(step, bytes(""));
+    if (!step->done) return 1;
+  }
+}
+
+static void a_stopping_worker_hands_the_run_to_a_replica(void **state) {
+  (void)state;
+  submit(NULL);
+  start_worker(steps_until_handed_over);
+  await_stage(1);
+  struct ff_runtime *first = runtime;
+  pthread_t first_thread = worker;
+  start_worker(steps_until_handed_over);
+  ff_runtime_stop(first, UINT32_MAX);
+  pthread_join(first_thread, NULL);
+  ff_runtime_free(first);
+  expect_end(FF_run_status_completed, "b");
 }
 
 /* ---- endings ---- */
@@ -471,6 +512,40 @@ static void a_sleep_of_a_plain_handler_continues_in_a_task(void **state) {
   expect_end(FF_run_status_completed, "abc");
 }
 
+static int cleans_up_slowly(struct ff_job *job, void *user) {
+  struct ff_await_step_args pause = FF_ARGS(await_step);
+  bool approved;
+  (void)user;
+  if (!ff_job_approval(job, "ship", "Ship?", 0, &approved)) return 1;
+  if (approved) return !do_step(job, "s");
+  pause.name = ff_text("pause");
+  pause.wait_ms = HOUR_MS;
+  pause.cleanup = true;
+  if (ff_job_wait(job, &pause, NULL)) do_step(job, "r");
+  return 1;
+}
+
+static void an_interrupted_wait_stays_interrupted_until_a_retry(void **state) {
+  (void)state;
+  submit(NULL);
+  struct ff_str id = ff_text(run_id.text);
+  start_worker(cleans_up_slowly);
+  await_status(FF_run_status_awaiting_approval);
+  OK(ff_cancel_execution(
+      engine, FF_WITH(cancel_execution, .execution_id = id, .reason = ff_text("no"), .ask = true),
+      NULL, &error));
+  await_status(FF_run_status_sleeping);
+  send_answer("ship", "true");
+  advance(HOUR_MS);
+  expect_end(FF_run_status_cancelled, "r");
+  OK(ff_replay_execution(engine, FF_WITH(replay_execution, .execution_id = id, .force = true), NULL,
+                         &error));
+  start_worker(cleans_up_slowly);
+  await_status(FF_run_status_awaiting_approval);
+  send_answer("ship", "true");
+  expect_end(FF_run_status_completed, "rs");
+}
+
 static int waits_for_children(struct ff_job *job, void *user) {
   struct ff_start_child_args child = FF_ARGS(start_child);
   struct ff_step_run *step = NULL;
@@ -591,7 +666,7 @@ static void an_attempt_without_an_outcome_counts_as_failed(void **state) {
   expect_end(FF_run_status_failed, "aaa");
 }
 
-/* ---- outages ---- */
+/* ---- outages: WK-31 ---- */
 
 enum { SHORT_LEASE_MS = 1000 };
 static atomic_bool is_store_down;
@@ -625,10 +700,13 @@ static void a_task_keeps_its_run_through_an_outage(void **state) {
   options.log = capture_log;
   OK(ff_engine_with_layers(engine, &(struct ff_layer){.before = reject_during_outage}, 1,
                            &unreliable, &error));
+  struct ff_str queue = TEXT_LIT("job");
+  if (!as_task) options.lane_ids = options.kinds = (struct ff_strs){&queue, 1};
   OK(ff_runtime_new(unreliable, &options, &runtime, &error));
-  OK(ff_runtime_task(runtime, FF_TASK(.name = "job", .run = outlasts_its_lease), &error));
+  if (!as_task) ff_runtime_on(runtime, "job", outlasts_its_lease, NULL);
+  else OK(ff_runtime_task(runtime, FF_TASK(.name = "job", .run = outlasts_its_lease), &error));
   submit(NULL);
-  assert_int_equal(pthread_create(&worker, NULL, run_worker, NULL), 0);
+  assert_int_equal(pthread_create(&worker, NULL, run_worker, runtime), 0);
   await_stage(1);
   ff_runtime_stop(runtime, UINT32_MAX);
   join_worker();
@@ -694,15 +772,19 @@ int main(void) {
       AS_BOTH(the_test_clock_skips_short_backoffs),
       AS_BOTH(an_approval_interprets_its_answer),
       AS_BOTH(waiting_for_children_suspends_the_parent),
+      AS_BOTH(a_pause_releases_the_run_before_its_next_step),
+      AS_BOTH(a_stopping_worker_hands_the_run_to_a_replica),
+      cmocka_unit_test_setup_teardown(an_interrupted_wait_stays_interrupted_until_a_retry,
+                                      open_engine, close_engine),
       AS_TASK(a_task_completes_after_the_drain_unless_it_has_noticed),
       AS_TASK(a_sleep_of_a_plain_handler_continues_in_a_task),
-      AS_TASK(a_history_of_two_pages_is_reused),
+      AS_BOTH(a_history_of_two_pages_is_reused),
       AS_TASK(a_retry_waits_for_the_late_result_of_a_step),
       AS_TASK(a_request_cancels_a_sleeping_task_and_a_retry_resumes_it),
       AS_TASK(an_undo_of_every_key_gives_the_retry_new_idempotency_keys),
       AS_TASK(a_failure_handler_knows_whether_the_run_started),
       AS_TASK(an_attempt_without_an_outcome_counts_as_failed),
-      AS_TASK(a_task_keeps_its_run_through_an_outage),
+      AS_BOTH(a_task_keeps_its_run_through_an_outage),
       AS_TASK(invalid_definitions_name_their_field),
   };
   setenv("FF_DEV_MODE", "1", 1);

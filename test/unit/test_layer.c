@@ -431,14 +431,14 @@ static int handle(struct ff_job *job, void *user) {
 static void count(void *user, const char *method, int64_t elapsed_us, const char *category) {
   struct work *work = user;
   (void)elapsed_us;
-  if (strcmp(method, "claim_task") == 0) work->claims++;
+  if (strcmp(method, "apply_commands") == 0) work->claims++;
   if (strcmp(method, "progress") == 0) work->reports++;
   if (category && strcmp(category, "contention") == 0) work->refused++;
 }
 
 /* Refused for now by a layer, a worker tries again: nothing is lost, and run() does not end. */
 static void a_worker_works_through_layers(void **state) {
-  const struct ff_rate_limit slow[] = {{"complete_and_claim", 2}};
+  const struct ff_rate_limit slow[] = {{"apply_commands", 2}};
   struct work work = {.left = 4};
   struct ff_layer layers[] = {ff_layer_rate_limit(slow, 1, NULL, NULL),
                               ff_layer_metrics(count, &work)};

@@ -5,14 +5,11 @@
 #include <poll.h>
 #include <pthread.h>
 #include <setjmp.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -311,7 +308,7 @@ static void suspended_and_resumed(void **state) {
   assert_int_equal(finish(runner, 10000), 0);
 }
 
-/* ---- leases: Q-10, WK-30, WK-31 ---- */
+/* ---- leases: Q-10, WK-30 ---- */
 
 static int work_long(struct ff_job *job, void *user) {
   (void)user;
@@ -411,80 +408,6 @@ static void a_handler_can_poll(void **state) {
   finish(runner, 0);
   assert_int_equal(saw_cancel, 1);
   assert_int_equal(wait_end(id, NULL), FF_public_state_completed);
-}
-
-/* ---- a process that stood still longer than a lease ---- */
-
-static atomic_bool away;
-static int renewed[2]; /* a pipe: who stops this process hears of a renewal */
-static int64_t cancelled_us;
-
-static bool renews(const struct ff_layer_call *call) {
-  return strcmp(call->operation->name, "renew_many") == 0;
-}
-
-/* A store out of reach: nothing is renewed. */
-static bool is_reached(void *user, struct ff_layer_call *call, struct ff_error *why) {
-  (void)user;
-  if (!away || !renews(call)) return true;
-  why->code = FF_CODE_transport;
-  return false;
-}
-
-/* From the first renewal of the job on: a whole lease lies ahead then, and a third of it without a call. */
-static void leave(void *user, const struct ff_layer_call *call, const struct ff_error *result) {
-  (void)user;
-  if (!began || !renews(call) || result->rc != FF_OK || atomic_exchange(&away, true)) return;
-  (void)!write(renewed[1], "", 1);
-}
-
-static int note_cancel(struct ff_job *job, void *user) {
-  until_cancelled(job, user);
-  cancelled_us = clock_boot_us();
-  return 0;
-}
-
-/* Stops this process for a while after that renewal; *continued_us: when that was over. */
-static pid_t stand_still_later(int64_t ms, int64_t *continued_us) {
-  pid_t whole = getpid(), helper = fork();
-  if (helper != 0) return helper;
-  char told_of;
-  if (read(renewed[0], &told_of, 1) != 1) _exit(1);
-  usleep(100000); /* a third of the way to the next one: nothing is asked now */
-  kill(whole, SIGSTOP);
-  usleep((useconds_t)ms * 1000);
-  *continued_us = clock_boot_us();
-  kill(whole, SIGCONT);
-  _exit(0);
-}
-
-/* Who could not ask does not conclude: it has a whole lease's time to reach the store again. */
-static void a_standstill_does_not_count(void **state) {
-  enum { LEASE_MS = 900 };
-  (void)state;
-  struct ff_layer layer = {.before = is_reached, .after = leave};
-  struct ff_engine *inner = engine;
-  int64_t *continued_us =
-      mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  assert_int_equal(pipe(renewed), 0);
-  pid_t helper = stand_still_later(LEASE_MS + 200, continued_us);
-  assert_true(helper > 0);
-  OK(ff_engine_with_layers(inner, &layer, 1, &engine, &error));
-  began = saw_cancel = 0;
-  struct runner *runner = runner_new(1, LEASE_MS);
-  ff_runtime_on(runner->runtime, NULL, note_cancel, NULL);
-  start(runner);
-  submit("long", "one", "");
-  while (!saw_cancel) usleep(500);
-  away = false;
-  finish(runner, 10000);
-  while (waitpid(helper, NULL, 0) < 0) {}
-  assert_true(*continued_us > 0);
-  assert_true(cancelled_us - *continued_us >= (LEASE_MS - 1) * 1000);
-  ff_close(engine);
-  engine = inner;
-  munmap(continued_us, 4096);
-  for (size_t i = 0; i < 2; i++) close(renewed[i]);
 }
 
 /* ---- how an end was taken ---- */
@@ -619,8 +542,8 @@ static atomic_int claims, second_wait_ms;
 
 static bool note_claim(void *user, struct ff_layer_call *call, struct ff_error *e) {
   (void)user, (void)e;
-  if (strcmp(call->operation->name, "claim_task") != 0) return true;
-  const struct ff_claim_task_args *args = call->args;
+  if (strcmp(call->operation->name, "apply_commands") != 0) return true;
+  const struct ff_apply_commands_args *args = call->args;
   if (claims == 1) second_wait_ms = (int)args->max_wait_ms;
   claims++;
   return true;
@@ -688,7 +611,6 @@ int main(int argc, char **argv) {
       BOTH(ends),
       BOTH(a_handler_can_poll),
       BOTH(an_end_is_told),
-      cmocka_unit_test_setup_teardown(a_standstill_does_not_count, open_embedded, close_embedded),
       cmocka_unit_test_setup_teardown(a_claim_beside_work_is_short, open_embedded, close_embedded),
       BOTH(suspended_and_resumed),
       BOTH(a_lease_is_kept),

@@ -211,6 +211,28 @@ static void a_wait_holds_nothing(void **state) {
   assert_int_equal(world.passes, 3);
 }
 
+static int saves_a_step_itself(struct ff_job *job, void *runtime) {
+  struct ff_read_step_result saved;
+  struct ff_str name = ff_text("charge"), none = {NULL, 0};
+  OK(ff_job_read_step(job, name, none, &saved, &error));
+  if (saved.outcome == FF_outcome_not_found) {
+    world.charged++;
+    OK(ff_save_step(engine, FF_WITH(save_step, .handle = ff_job_task(job)->handle, .name = name),
+                    NULL, &error));
+  }
+  ff_clear(&saved);
+  if (ff_job_sleep(job, "nap", 20)) ff_runtime_stop(runtime, 10000);
+  return 0;
+}
+
+static void a_handler_can_mix_low_level_steps_and_waits(void **state) {
+  (void)state;
+  said[0] = '\0';
+  assert_int_equal(run(saves_a_step_itself, THREE_TRIES).public_state, FF_public_state_completed);
+  assert_int_equal(world.charged, 1);
+  assert_string_equal(said, "");
+}
+
 /* A result that is too large for the step's row is still returned in full. */
 static int keeps_much(struct ff_job *job, void *runtime) {
   enum { SIZE = 3 << 20 };
@@ -245,7 +267,7 @@ static struct {
 
 static bool count(void *user, struct ff_layer_call *call, struct ff_error *e) {
   (void)user, (void)e;
-  asked.lists += strcmp(call->operation->name, "list_steps") == 0;
+  asked.lists += strcmp(call->operation->name, "read_history") == 0;
   asked.reads += strcmp(call->operation->name, "read_step") == 0;
   return true;
 }
@@ -278,7 +300,7 @@ static void kept_steps_are_passed_by_few_calls(void **state) {
   ff_close(engine);
   engine = plain;
   assert_int_equal(world.charged, MANY);
-  assert_in_range(asked.lists, 1, 3);
+  assert_in_range(asked.lists, 1, 4);
   assert_int_equal(asked.reads, 0);
 }
 
@@ -405,6 +427,7 @@ int main(void) {
       cmocka_unit_test(one_name_is_one_step),
       cmocka_unit_test(an_invalid_step_is_rejected_before_its_effect),
       cmocka_unit_test(a_wait_holds_nothing),
+      cmocka_unit_test(a_handler_can_mix_low_level_steps_and_waits),
       cmocka_unit_test(a_large_result_is_kept),
       cmocka_unit_test(kept_steps_are_passed_by_few_calls),
       cmocka_unit_test(an_unused_step_is_told),

@@ -6,11 +6,15 @@
 #include "base/os/process.h"
 #include "base/os/wait.h"
 #include "base/os/wakeup.h"
+#include "cli/args.h"
 #include "cli/child/signals.h"
 
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
+
+/* How long stopped commands have to exit and report their outcomes. It bounds the wait for an unreachable store. */
+enum { REPORT_MS = 3 * CHILD_GRACE_MS };
 
 /* INT, TERM, HUP, and USR1, which means that the runtime has stopped. Threads created later inherit the mask. */
 static sigset_t awaited_signals(void) {
@@ -65,13 +69,19 @@ bool runner_await_signal(int64_t wait_ms) {
   return number > 0 && number != SIGUSR1 && cli_signal_counts(number, code);
 }
 
-void runner_drain(struct runner *runner) {
-  if (runner->runtime) ff_runtime_stop(runner->runtime, UINT32_MAX);
+static void stop_runtime(struct runner *runner, int64_t left_ms) {
+  int64_t never = 0, now = cli_monotonic_ms();
+  atomic_compare_exchange_strong(&runner->stopped_at, &never, now);
+  int64_t drain_ms = now - atomic_load(&runner->stopped_at) + left_ms;
+  if (runner->runtime)
+    ff_runtime_stop(runner->runtime, drain_ms < UINT32_MAX ? (uint32_t)drain_ms : UINT32_MAX);
 }
+
+void runner_drain(struct runner *runner) { stop_runtime(runner, UINT32_MAX); }
 
 int runner_end(struct runner *runner) {
   int before = atomic_fetch_add(&runner->ending, 1);
-  runner_drain(runner);
+  stop_runtime(runner, REPORT_MS);
   os_wakeup_signal(runner->end_fd);
   return before;
 }

@@ -19,6 +19,7 @@ struct runner {
   pthread_t thread, main_thread;
   atomic_bool over;  /* the runtime has stopped */
   atomic_int ending; /* 1 = commands are stopping gracefully; 2 = they are being killed */
+  _Atomic int64_t stopped_at; /* monotonic ms; 0 = the runtime is still claiming */
   int end_fd;        /* readable once `ending` is nonzero */
   enum ff_rc rc;     /* the runtime's result, once it has stopped */
   struct ff_error error;

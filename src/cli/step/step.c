@@ -189,13 +189,26 @@ static int finish(const struct step *step, const struct task_message *answer, bo
   return code;
 }
 
+/* Replaces `answer` with the runner's decision about the next attempt. */
+static void back_off(const struct step *step, int code, struct task_message *answer) {
+  struct task_message request = {0};
+  int64_t delay_ms = task_message_number(answer, "pause_ms");
+  char span[32];
+  cli_note(step->cli, "ff: step '%s': exit %d; retrying in %s", step->name, code,
+           cli_span_text(delay_ms, span));
+  cli_sleep_ms(delay_ms);
+  task_message_add(&request, "ask", "retry");
+  task_message_fini(answer);
+  call_runner(step, &request, answer);
+  task_message_fini(&request);
+}
+
 /* Runs attempts until an outcome is saved. */
 static int run_tries(struct step *step, struct task_message *answer) {
   for (bool before = true;; before = false) {
     const char *state = task_message_text(answer, "state");
     if (strcmp(state, "refused") == 0) return task_client_refused(step->name, answer);
     if (strcmp(state, "kept") == 0) return finish(step, answer, before);
-    cli_sleep_ms(task_message_number(answer, "pause_ms"));
     step->shows = is_log() || task_message_number(answer, "last");
     setenv("FF_STEP_KEY", task_message_text(answer, "effect_key"), 1);
     int code = run_try(step);
@@ -211,10 +224,7 @@ static int run_tries(struct step *step, struct task_message *answer) {
     call_runner(step, &ended, answer);
     ended.bytes = NULL;
     task_message_fini(&ended);
-    char span[32];
-    if (code && strcmp(task_message_text(answer, "state"), "run") == 0)
-      cli_note(step->cli, "ff: step '%s': exit %d; retrying in %s", step->name, code,
-               cli_span_text(task_message_number(answer, "pause_ms"), span));
+    if (strcmp(task_message_text(answer, "state"), "backoff") == 0) back_off(step, code, answer);
   }
 }
 
@@ -226,6 +236,7 @@ static int run_in_task(struct step *step) {
   task_client_begin(&question, "step", step->name, step->key);
   task_message_add_number(&question, "retries", step->retries);
   task_message_add_number(&question, "cleanup", step->cleanup);
+  task_message_add_number(&question, "stdin", step->reads);
   catch_signals();
   call_runner(step, &question, &answer);
   code = run_tries(step, &answer);

@@ -69,10 +69,8 @@ static int take_line(struct cli *cli, int argc, char **argv, const char *what, s
 
 static struct task_message begin(const struct line *line) {
   struct task_message question = {0};
-  const char *within = getenv("FF_STEP_KEY");
   task_client_begin(&question, "wait", line->words[0], line->key);
   task_message_add_number(&question, "cleanup", line->cleanup);
-  if (within) task_message_add(&question, "within", within);
   return question;
 }
 

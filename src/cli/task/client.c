@@ -42,11 +42,12 @@ void task_client_close(struct task_client *client) { child_close(&client->fd); }
 
 void task_client_begin(struct task_message *question, const char *what, const char *name,
                        const char *key) {
-  const char *task = getenv("FF_TASK");
+  const char *task = getenv("FF_TASK"), *within = getenv("FF_STEP_KEY");
   task_message_add(question, "ask", what);
   task_message_add_number(question, "task", task ? strtoll(task, NULL, 10) : 0);
   task_message_add(question, "name", name);
   task_message_add(question, "key", key);
+  if (within) task_message_add(question, "within", within);
 }
 
 bool task_client_ask(const struct task_client *client, const struct task_message *question,

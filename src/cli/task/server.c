@@ -20,7 +20,7 @@
 void task_begin(struct task *task, struct task_server *server, struct ff_job *job,
                 const struct child *child) {
   *task = (struct task){.server = server, .job = job, .child = child};
-  pthread_mutex_init(&task->reading, NULL);
+  pthread_mutex_init(&task->steps_lock, NULL);
   pthread_mutex_lock(&server->lock);
   task->number = ++server->last;
   task->next = server->tasks;
@@ -60,12 +60,7 @@ void task_end(struct task *task) {
   task->ended = true;
   while (is_asking(task)) pthread_cond_wait(&server->idle, &server->lock);
   pthread_mutex_unlock(&server->lock);
-  for (struct task_step *step = task->steps, *next; step; step = next) {
-    next = step->next;
-    task_step_free(step);
-  }
-  task->steps = NULL;
-  pthread_mutex_destroy(&task->reading);
+  pthread_mutex_destroy(&task->steps_lock);
 }
 
 bool task_has_failed(const struct task *task, int code) {
@@ -102,7 +97,8 @@ static void take_message(struct task_call *call, const struct task_message *aske
   if (!call->task && !find_task(call, (uint64_t)task_message_number(asked, "task")))
     task_message_add(answer, "state", "gone");
   else if (strcmp(what, "step") == 0) task_step_begin(call, asked, answer);
-  else if (strcmp(what, "end") == 0) task_step_end(call, asked, answer);
+  else if (strcmp(what, "retry") == 0 && call->runs) task_step_retry(call, answer);
+  else if (strcmp(what, "end") == 0 && call->runs) task_step_end(call, asked, answer);
   else if (strcmp(what, "not_started") == 0) drop_unstarted_step(call);
   else if (strcmp(what, "wait") == 0) task_wait(call, asked, answer);
   else {

@@ -9,6 +9,7 @@
 
 #include "cli/child/child.h"
 #include "message.h"
+#include "worker/concurrent_steps.h"
 
 #include <pthread.h>
 
@@ -25,12 +26,6 @@ struct task_server {
   struct task_call *calls;
 };
 
-/* A step that was started in this invocation. */
-struct task_step {
-  struct task_step *next;
-  char *name, *key;
-};
-
 /* A task's command. This object exists from before the command starts until after it exits. */
 struct task {
   struct task *next;
@@ -38,16 +33,13 @@ struct task {
   struct ff_job *job;
   const struct child *child;
   uint64_t number;
-  pthread_mutex_t reading; /* guards the job's steps, which are not thread-safe */
-  uint32_t step_count;     /* under `reading`; 0 until this invocation starts a new step */
+  pthread_mutex_t steps_lock; /* guards the job's steps, which are not thread-safe */
   /* Under the server's lock: */
-  struct task_step *steps;
-  uint64_t saved;   /* the highest `saved` among the finished steps */
   bool failed[256]; /* exit codes of permanently failed steps */
   bool cut_step;    /* after the command was asked to stop, a step or wait ended without an outcome */
   bool lost_step;   /* the process of a step ended before its result was saved */
   bool ended;       /* the command has exited */
-  bool waits;       /* the engine is deciding whether to suspend the task */
+  bool waits;       /* a call is deciding whether to end the invocation */
   char *question;   /* the pending question, or NULL; the caller frees it */
   atomic_bool given_back; /* released, so no step may start and the command must stop */
 };
@@ -78,32 +70,34 @@ struct task_call {
   struct task *task; /* NULL until the client names its task */
   int fd;
   bool runs; /* the step is running or backing off; under the server's lock */
+  bool reads_input; /* the same; the step may be part of a pipeline */
   /* The requested step: */
-  struct ff_str name, key;
-  char effect_key[FF_EFFECT_KEY_SIZE]; /* set before it runs */
-  uint32_t generation, tries;
+  struct ff_step_run *step;
+  char name[FF_STEP_NAME_MAX + 1];
+  bool is_nested; /* in another step */
   int64_t retries;
-  uint64_t behind;
-  int64_t began_at; /* monotonic ms */
 };
 
-void task_step_free(struct task_step *step);
 /* Returns true if the requested step is unfinished. Otherwise, fills in the response. */
-bool task_step_take_up(struct task_call *call, const struct task_message *asked,
-                       struct task_message *answer);
+bool task_step_open(struct task_call *call, enum ff_step_kind kind,
+                    const struct task_message *asked, struct task_message *answer);
 /* Whether a new step may start. If not, the response reports that the run must stop. */
 bool task_step_may_begin(const struct task_call *call, const struct task_message *asked,
                          struct task_message *answer);
-/* Checks again whether the step has finished, after task_step_take_up. */
-bool task_step_is_over(struct task_call *call, struct task_message *answer);
-/* Handle the messages for the start and the end of a step. */
+/* Responds with the outcome of a finished step. */
+void task_step_reply_saved(struct task_call *call, const struct task_message *asked,
+                           struct task_message *answer);
+/* Handle the messages for the start of a step, the end of its backoff and the end of an attempt. */
 void task_step_begin(struct task_call *call, const struct task_message *asked,
                      struct task_message *answer);
+void task_step_retry(struct task_call *call, struct task_message *answer);
 void task_step_end(struct task_call *call, const struct task_message *asked,
                    struct task_message *answer);
 
 /* ---- wait.c ---- */
 
+/* Whether the request comes from the command of a running step. */
+bool task_is_within_step(const struct task_call *call, const struct task_message *asked);
 /* Waits until no other step of the task is running, and holds new ones back until task_end_wait.
  * False if the task is already over. `over`: the command may continue. */
 bool task_begin_wait(struct task_call *call);

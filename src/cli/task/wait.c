@@ -24,12 +24,12 @@ static bool task_has_running_step(const struct task_call *call) {
   return other != NULL;
 }
 
-/* A wait lets running steps finish first, so a wait inside a step would deadlock. */
-static bool is_within_step(const struct task_call *call, const char *effect_key) {
+bool task_is_within_step(const struct task_call *call, const struct task_message *asked) {
+  const char *effect_key = task_message_text(asked, "within");
   pthread_mutex_lock(&call->server->lock);
   const struct task_call *other = call->server->calls;
-  while (other &&
-         (other->task != call->task || !other->runs || strcmp(other->effect_key, effect_key) != 0))
+  while (other && (other->task != call->task || !other->runs ||
+                   strcmp(other->step->effect_key, effect_key) != 0))
     other = other->next;
   pthread_mutex_unlock(&call->server->lock);
   return other != NULL;
@@ -54,8 +54,8 @@ bool task_begin_wait(struct task_call *call) {
 
 /* Formats "asks: Deploy it? …", followed by the command that sends the answer. */
 static char *describe(const struct task_call *call, const char *question) {
-  char text[400], name[300], quoted[700], line[1600];
-  cli_quoted(cli_str(call->name, name, sizeof name), quoted, sizeof quoted);
+  char text[400], quoted[700], line[1600];
+  cli_quoted(call->name, quoted, sizeof quoted);
   snprintf(line, sizeof line, "asks: %s\n  ff send '%s' %s ANSWER",
            cli_line(ff_text(question), text, sizeof text),
            ff_job_task(call->task->job)->execution_id.text, quoted);
@@ -96,29 +96,33 @@ void task_wait(struct task_call *call, const struct task_message *asked,
     reply_error(answer, "the question must be UTF-8 text of at most 4096 bytes");
     return;
   }
-  if (is_within_step(call, task_message_text(asked, "within"))) {
+  if (task_is_within_step(call, asked)) { /* waiting for that step to finish would deadlock */
     reply_error(answer,
                 "cannot wait inside ff step, because waiting suspends the whole run; move the wait "
                 "before or after that step");
     return;
   }
-  if (!task_step_take_up(call, asked, answer) || !task_step_may_begin(call, asked, answer)) return;
-  if (!task_begin_wait(call)) {
+  bool has_signal = task_message_number(asked, "signal");
+  if (!task_step_open(call, has_signal ? FF_step_kind_signal : FF_step_kind_sleep, asked, answer))
+    return;
+  args.cleanup = task_message_number(asked, "cleanup") != 0;
+  bool may_suspend = args.cleanup || !ff_job_cancel_asked(call->task->job);
+  if (may_suspend && !task_begin_wait(call)) {
     task_message_add(answer, "state", "gone");
     return;
   }
   int64_t left = length - (cli_monotonic_ms() - began);
-  args.name = call->name;
-  args.key = call->key;
-  if (task_message_number(asked, "signal")) args.signal = call->name;
+  args.name = ff_text(call->name);
+  args.key = ff_text(task_message_text(asked, "key"));
+  if (has_signal) args.signal = args.name;
   args.question = ff_text(question);
   args.approvers = split_approvers(task_message_text(asked, "approvers"), approvers);
-  args.cleanup = task_message_number(asked, "cleanup") != 0;
   args.wait_ms = !length ? 0 : left > 0 ? (uint64_t)left : 1;
-  pthread_mutex_lock(&call->task->reading);
-  bool over = ff_job_wait(call->task->job, &args, NULL);
-  pthread_mutex_unlock(&call->task->reading);
-  task_end_wait(call, over, question);
-  if (over && task_step_is_over(call, answer)) return;
-  if (!over || task_step_may_begin(call, asked, answer)) task_message_add(answer, "state", "gone");
+  pthread_mutex_lock(&call->task->steps_lock);
+  bool over = ff_job_wait(call->task->job, &args, &call->step);
+  pthread_mutex_unlock(&call->task->steps_lock);
+  if (may_suspend) task_end_wait(call, over, question);
+  if (!over) task_message_add(answer, "state", "gone");
+  else if (!call->step->failure || task_step_may_begin(call, asked, answer))
+    task_step_reply_saved(call, asked, answer);
 }

@@ -49,6 +49,7 @@ static void wait_for_end(struct work *work) {
     if (!told) look_after_owner(work);
     if (told && end_at == INT64_MAX) {
       end_at = cli_monotonic_ms() + DRAIN_MS;
+      runtime_set_step_grace(runner->runtime, DRAIN_MS);
       runner_drain(runner);
     } else if (told || cli_monotonic_ms() >= end_at) {
       end_at = INT64_MAX - 1;

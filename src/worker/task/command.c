@@ -1,5 +1,5 @@
 /*
- * Sends the commands and claims of tasks through apply_commands.
+ * Sends the commands and claims through apply_commands.
  */
 #include "worker/task/task.h"
 
@@ -17,10 +17,14 @@ static void add_claim(struct ff_job *job, struct ff_apply_commands_args *args) {
   if (job->runtime->tasks.claims_default && (!job->task || job->claims % DEFAULT_QUEUE_PERIOD == 0))
     args->lane_ids = (struct ff_strs){job->lanes - 1, o->lane_ids.count + 1};
   args->kinds = o->kinds;
-  args->worker_id = args->worker_instance_id = o->worker_instance_id;
+  args->capabilities = o->capabilities;
+  args->worker_id = job_has_definition(job) ? o->worker_instance_id : o->worker_id;
+  args->worker_instance_id = o->worker_instance_id;
   args->lease_ttl_ms = o->lease_ttl_ms;
   args->request_id = ff_text(job->request);
   args->apart = o->apart || job->runtime->busy == (job->task ? 1 : 0);
+  args->own_processes = o->apart;
+  args->no_batches = true;
   job->commands.late_saves = atomic_load(&job->runtime->tasks.late_saves);
 }
 
@@ -113,6 +117,7 @@ enum ff_rc task_send(struct ff_job *job, struct task_call *call, struct ff_error
   if (extras.undoes.count || extras.received.count || extras.known_steps ||
       extras.inputs_digest.len)
     args.extras = (struct ff_command_extras_list){&extras, 1};
+  if (call->encoding.ptr) args.encodings = (struct ff_strs){&call->encoding, 1};
   if (call->claims) add_claim(job, &args);
   for (int64_t pause = 50;; pause = pause < PAUSE_MAX_MS / 2 ? 2 * pause : PAUSE_MAX_MS) {
     enum ff_rc rc = call_engine(job->runtime->engine, &args, &call->result, error);
@@ -124,6 +129,11 @@ enum ff_rc task_send(struct ff_job *job, struct task_call *call, struct ff_error
     call->result = (struct ff_apply_commands_result){0};
     runtime_pause_after(error, pause);
   }
+}
+
+struct ff_str task_choose_encoding(const struct ff_job *job, struct ff_str given) {
+  if (given.len) return given;
+  return job_has_definition(job) ? (struct ff_str){NULL, 0} : TEXT_LIT("");
 }
 
 void task_abort(struct ff_job *job, const struct ff_error *error) {

@@ -1,5 +1,5 @@
 /*
- * What the thread of ff_runtime_run reports for tasks: that the worker is alive or stopping, which steps have been
+ * What the thread of ff_runtime_run reports: that the worker is alive or stopping, which steps have been
  * running for a while, and which handlers are still executing after they lost their lease. renew.c renews the leases.
  */
 #include "worker/task/task.h"
@@ -118,7 +118,7 @@ static enum ff_rc renew_registration(struct ff_runtime *r, struct snapshots held
   }
   TRY(ff_renew_worker(r->engine, &args, &result, error));
   note_successors(r, held, result.handover);
-  bool is_forgotten = result.outcome == FF_outcome_not_registered;
+  bool is_forgotten = r->tasks.count && result.outcome == FF_outcome_not_registered;
   ff_clear(&result);
   return is_forgotten && !is_stopping ? task_register(r, error) : FF_OK;
 }

@@ -1,11 +1,14 @@
 /*
- * The steps that a task's run has saved, and those of the failed run that a failure handler reads.
+ * The steps that a run has saved, and those of the failed run that a failure handler reads.
  */
 #include "worker/task/task.h"
 
 #include <stdlib.h>
 
 TRY_CALL(read_history)
+TRY_CALL(read_step)
+
+enum { LOGGED_NAMES_MAX = 3 };
 
 struct history_page {
   struct history_page *next;
@@ -110,6 +113,36 @@ struct ff_step_names task_list_unused(struct job_steps *s) {
     if (!h->entries[i].is_used)
       names[count++] = (struct ff_step_name){h->entries[i].step->name, h->entries[i].step->key};
   return (struct ff_step_names){names, count};
+}
+
+void task_log_unused(const struct ff_job *job, struct ff_step_names unused) {
+  size_t len = 0, count = unused.count;
+  if (!count) return;
+  char names[400] = "";
+  for (size_t i = 0; i < count && i < LOGGED_NAMES_MAX; i++) {
+    struct ff_str name = text_cut(unused.items[i].name, 100);
+    len += (size_t)snprintf(names + len, sizeof names - len, "%s`" TEXT_FMT "`", len ? ", " : "",
+                            TEXT_ARG(name));
+  }
+  const struct ff_runtime_options *options = &job->runtime->options;
+  char message[600];
+  snprintf(message, sizeof message,
+           "%s: %zu saved step%s not used (a renamed step runs again): %s%s",
+           job->task->execution_id.text, count, count == 1 ? " was" : "s were", names,
+           count > LOGGED_NAMES_MAX ? ", …" : "");
+  if (options->log_unused_steps) options->log_unused_steps(options->log_user, message);
+  else runtime_log(job->runtime, FF_LOG_WARN, "%s", message);
+}
+
+enum ff_rc ff_job_read_step(struct ff_job *job, struct ff_str name, struct ff_str key,
+                            struct ff_read_step_result *result, struct ff_error *error) {
+  struct ff_read_step_args args = FF_ARGS(read_step);
+  struct ff_error ignored;
+  if (job->steps) (void)task_history_find(&job->steps->task.own, name, key);
+  args.execution_id = ff_text(job->task->execution_id.text);
+  args.name = name;
+  args.key = key;
+  return try_read_step(job, &args, result, error ? error : &ignored);
 }
 
 void task_history_free(struct task_history *h) {

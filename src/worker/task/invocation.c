@@ -9,7 +9,9 @@
 /* ---- endings that the runtime chooses ---- */
 
 void task_suspend_run(struct ff_job *job, uint32_t children) {
-  if (job_set_final_end(job, JOB_WAITING)) job->commands.awaited_children = children;
+  if (!job_set_final_end(job, JOB_WAITING)) return;
+  job->commands.awaited_children = children;
+  job->commands.ignores_cancel = !job_has_definition(job) && ff_job_cancel_asked(job);
 }
 
 void task_release(struct ff_job *job, uint32_t delay_ms) {
@@ -57,7 +59,7 @@ static void record_cancellation(struct ff_job *job, const struct run *run) {
 
 bool task_may_wait(struct ff_job *job, const struct run *run) {
   const char *reason = ff_job_cancel_asked(job);
-  if (!reason) return true;
+  if (!reason || !job_has_definition(job)) return true;
   record_cancellation(job, run);
   ff_job_cancel(job, reason);
   job->is_end_final = true;
@@ -74,10 +76,14 @@ static bool must_hand_over(const struct ff_job *job) {
   return atomic_load(&job->commands.has_successor);
 }
 
+bool task_must_release(const struct ff_job *job) {
+  return job->commands.is_paused || must_hand_over(job);
+}
+
 bool task_may_start_work(const struct run *run) {
   struct ff_job *job = run->job;
   if (!task_may_wait(job, run)) return false;
-  if (!job->commands.is_paused && !must_hand_over(job)) return true;
+  if (!task_must_release(job)) return true;
   task_release(job, 0);
   return false;
 }
@@ -114,11 +120,6 @@ enum ff_rc task_report_progress(struct ff_job *job, const struct ff_progress_arg
   return rc;
 }
 
-bool task_ends_with_command(const struct ff_job *job) {
-  if (job->end == JOB_RETURNED) return !job->has_result || is_json_encoding(ff_text(job->encoding));
-  return job->end != JOB_DELAYED && job->end != JOB_CHILDREN && job->end != JOB_SUSPENDED;
-}
-
 static void describe_failure(const struct ff_job *job, struct ff_command *command) {
   const struct run *step = job->steps ? job->steps->failed : NULL;
   command->failed = true;
@@ -140,6 +141,7 @@ static void describe_ending(struct ff_job *job, struct ff_command *command) {
     command->type = FF_command_type_suspend;
     command->after = job->steps->task.seen;
     command->children = job->commands.awaited_children;
+    command->cancel_seen = job->commands.ignores_cancel;
   } else if (job->end == JOB_RELEASED) {
     command->type = FF_command_type_release;
     command->delay_ms = job->commands.release_delay_ms;
@@ -178,10 +180,12 @@ enum ff_rc task_send_ending(struct ff_job *job, bool may_claim, struct ff_job_en
                                      !job->commands.next_claim.runs.count};
   struct ff_error error;
   describe_ending(job, &call.command);
+  if (call.command.value.ptr) call.encoding = task_choose_encoding(job, ff_text(job->encoding));
   enum ff_rc rc = send_with_running_step(job, &call, &error);
   if (rc != FF_OK) ending->error = error;
   else ending->outcome = (uint8_t)outcome_of(job->end, call.result.results.items->public_state);
-  if (ending->outcome == FF_outcome_completed) job_log_unused(job, call.command.unused);
+  if (rc == FF_OK) ending->delay_until = call.result.results.items->step.due_at;
+  if (ending->outcome == FF_outcome_completed) task_log_unused(job, call.command.unused);
   if (call.result.runs.count) job->commands.next_claim = call.result;
   else ff_clear(&call.result);
   return rc;

@@ -1,5 +1,5 @@
 /*
- * The fields that tasks add to a runtime, a job and a step table.
+ * The fields that the worker protocol needs in a runtime, a job and a step table.
  */
 #ifndef WORKER_TASK_STATE_H
 #define WORKER_TASK_STATE_H
@@ -15,6 +15,7 @@ struct runtime_tasks {
   bool claims_default; /* also claim from the queue `default` */
   bool is_heartbeat_due; /* even if there is nothing to report */
   _Atomic int64_t drain_ends_us; /* since boot; 0 = the worker is not stopping */
+  _Atomic uint32_t step_grace_ms; /* see runtime_set_step_grace; 0 = the whole drain */
   _Atomic uint64_t late_saves;   /* steps that were saved after their lease was lost */
 };
 
@@ -23,6 +24,7 @@ struct job_commands {
   uint64_t late_saves; /* of the runtime, before the claim was sent */
   bool is_paused;
   uint32_t awaited_children; /* for JOB_WAITING */
+  bool ignores_cancel;       /* for JOB_WAITING: a cancellation request must not resume the run */
   uint32_t release_delay_ms; /* for JOB_RELEASED */
   atomic_bool saw_cancelled; /* ff_job_cancelled has returned true */
   atomic_bool has_successor; /* another worker can take the run over from this stopping worker */

@@ -28,6 +28,7 @@ static void copy_state(struct run *run, const struct ff_history_step *step) {
   run->is_stored = true;
   run->ended = step->seq != 0;
   run->is_blocked = !run->ended && step->state != FF_history_state_ready;
+  run->due_at = step->due_at;
   run->is_child = step->kind == FF_step_kind_child;
   run->has_timed_out = step->state == FF_history_state_timed_out;
   run->shown.tries = step->attempts;
@@ -38,6 +39,7 @@ static void copy_state(struct run *run, const struct ff_history_step *step) {
   bool has_failed = step->state == FF_history_state_failed;
   run->shown.failure =
       has_failed ? run_copy_string(run, step->error.message) : "the step was withdrawn";
+  run->has_failure_details = step->error.details.len > 0;
   run->failure_type = arena_text(&s->arena, step->error.type);
   s->failed = run;
 }
@@ -46,13 +48,20 @@ static struct ff_bytes or_empty(struct ff_bytes value) {
   return value.ptr ? value : (struct ff_bytes){"", 0};
 }
 
+static enum ff_rc count_new_step(struct job_steps *s, struct ff_error *error) {
+  if (s->count++ < FF_STEPS_MAX) return FF_OK;
+  return error_field(error, FF_CODE_step_limit_exceeded, "name",
+                     "the run already has %d steps, which is the limit; move work into child runs",
+                     FF_STEPS_MAX);
+}
+
 enum ff_rc task_restore_step(struct run *run, struct ff_error *error) {
   if (text_equal_c(run->name, CALL_RECORD_NAME))
     return error_field(error, FF_CODE_invalid_input, "name",
                        "\"" CALL_RECORD_NAME "\" is reserved; use another name");
   const struct ff_history_step *step =
       task_history_find(&run->job->steps->task.own, run->name, run->key);
-  if (!step) return kept_count_new(run->job, error);
+  if (!step) return count_new_step(run->job->steps, error);
   bool is_withdrawn = step->state == FF_history_state_withdrawn;
   /* An earlier invocation received the cancellation here, and crashed before it could end the run. */
   if (is_withdrawn && ff_job_cancel_asked(run->job)) return FF_OK;
@@ -81,20 +90,23 @@ static void apply_result(struct run *run, const struct task_call *call) {
         (struct ff_received_step){run->name, run->key, api_outcome_digest(step, &s->arena)};
 }
 
-bool task_send_for_step(struct run *run, struct task_call *call) {
-  struct ff_error error;
+enum ff_rc task_update_step(struct run *run, struct task_call *call, struct ff_error *error) {
   call->command.name = run->name;
   call->command.key = run->key;
-  call->command.attempt = run->shown.tries;
   call->command.has_started_after = true;
   call->command.started_after = run->behind;
-  enum ff_rc rc = task_send(run->job, call, &error);
-  bool has_step = rc == FF_OK && call->result.results.items->step.name.len;
-  if (rc != FF_OK) task_abort(run->job, &error);
-  else if (has_step) apply_result(run, call);
-  else task_release(run->job, TASK_RECHECK_MS); /* an undo has to wait for the failed run */
+  enum ff_rc rc = task_send(run->job, call, error);
+  if (rc == FF_OK && call->result.results.items->step.name.len) apply_result(run, call);
+  else if (rc == FF_OK) task_release(run->job, TASK_RECHECK_MS); /* an undo awaits the failed run */
   ff_clear(&call->result);
-  return has_step;
+  return rc;
+}
+
+bool task_send_for_step(struct run *run, struct task_call *call) {
+  struct ff_error error;
+  if (task_update_step(run, call, &error) == FF_OK) return run->job->end == JOB_RETURNED;
+  task_abort(run->job, &error);
+  return false;
 }
 
 /* ---- attempts ---- */
@@ -111,42 +123,45 @@ bool task_begin_attempt(struct run *run) {
   return true;
 }
 
-static uint64_t record_duration(const struct run *run) {
+uint64_t task_time_attempt(const struct run *run) {
   struct task_steps *s = &run->job->steps->task;
   return s->attempts_ms[s->attempt_count++ % TIMED_ATTEMPTS] = run_took_ms(run);
 }
 
-void task_save_step(struct run *run, struct ff_bytes result) {
+enum ff_rc task_save_step(struct run *run, struct ff_bytes result, struct ff_str encoding,
+                          struct ff_error *error) {
   static const struct ff_command_options late = {.late = true};
   struct ff_job *job = run->job;
   struct task_call call = {.command = {.type = FF_command_type_save_step,
                                        .value = result,
-                                       .took_ms = record_duration(run)}};
-  bool is_saved = !atomic_load(&job->lost) && task_send_for_step(run, &call);
-  if (atomic_load(&job->lost)) {
-    call.options = &late;
-    is_saved = is_saved || task_send_for_step(run, &call);
-    atomic_fetch_add(&job->runtime->tasks.late_saves, 1);
-  }
-  if (is_saved) task_set_running(job, NULL);
+                                       .took_ms = task_time_attempt(run)},
+                           .encoding = encoding};
+  enum ff_rc rc = atomic_load(&job->lost) ? FF_STATE : task_update_step(run, &call, error);
+  if (!atomic_load(&job->lost)) return rc;
+  call.options = &late;
+  if (rc != FF_OK) rc = task_update_step(run, &call, error);
+  atomic_fetch_add(&job->runtime->tasks.late_saves, 1);
+  return rc;
 }
 
 void task_fail_step(struct run *run, struct ff_str category, struct ff_str reason) {
   bool is_final = text_equal_c(category, "permanent") || text_equal_c(category, "cancelled");
   struct task_call call = {.command = {.type = FF_command_type_fail_step,
                                        .error = {.type = category, .message = reason},
+                                       .attempt = run->shown.tries,
                                        .final = is_final,
-                                       .took_ms = record_duration(run)}};
+                                       .took_ms = task_time_attempt(run)}};
   if (!task_send_for_step(run, &call)) return;
   task_set_running(run->job, NULL);
-  if (run->is_blocked) (void)may_attempt(run);
+  if (run->is_blocked && !job_has_definition(run->job)) task_await_short_backoff(run);
+  if (run->is_blocked && job_may_continue(run->job)) (void)may_attempt(run);
 }
 
 /* ---- failure handlers ---- */
 
 static bool require_task(struct ff_job *job, const char *function) {
   struct ff_error error;
-  if (job->invocation) return true;
+  if (job_has_definition(job)) return true;
   (void)error_set(&error, FF_CODE_invalid_input,
                   "%s works only in the after_failure handler of ff_runtime_task", function);
   job_reject_step(job, &error);

@@ -1,6 +1,6 @@
 /*
- * The part of the runtime that executes tasks (flowfabric/runtime_task.h) with the commands of the worker protocol.
- * The threads, the lease renewals and the step table are shared with the handlers of ff_runtime_on.
+ * The part of the runtime that speaks the worker protocol, for the tasks of ff_runtime_task and for the handlers of
+ * ff_runtime_on, which are tasks without a definition.
  */
 #ifndef WORKER_TASK_TASK_H
 #define WORKER_TASK_TASK_H
@@ -12,10 +12,6 @@
  * interrupted, so without a limit a hung step would block both permanently. */
 #define LOST_HANDLER_WAIT_US INT64_C(300000000)
 enum { TASK_RECHECK_MS = 1000 }; /* the delay of a run that has to wait for a handler or a child */
-
-static inline bool is_json_encoding(struct ff_str encoding) {
-  return !encoding.len || text_equal_c(encoding, "json");
-}
 
 /* ---- registry.c ---- */
 /* Derives the queues and tasks that the runtime claims from its definitions. */
@@ -36,11 +32,14 @@ struct task_call {
   const struct ff_command_options *options;
   struct ff_strs undoes;
   struct ff_str inputs_digest;
-  bool claims; /* also claim the next run */
+  struct ff_str encoding; /* of the command's value; absent = JSON, "" = none */
+  bool claims;            /* also claim the next run */
   struct ff_apply_commands_result result;
 };
 /* Repeats the command while the store is unavailable. Clear call->result afterwards, even after an error. */
 enum ff_rc task_send(struct ff_job *, struct task_call *, struct ff_error *) MUST_USE;
+/* Unless the handler names an encoding, a task's values are JSON, and other values have none. */
+struct ff_str task_choose_encoding(const struct ff_job *, struct ff_str given);
 /* Ends the invocation because of an error from task_send. */
 void task_abort(struct ff_job *, const struct ff_error *);
 enum ff_rc task_claim(struct ff_job *, uint64_t wait_ms, struct ff_error *) MUST_USE;
@@ -55,6 +54,8 @@ bool task_load_failed_run(struct ff_job *);
 const struct ff_history_step *task_history_find(struct task_history *, struct ff_str name,
                                                 struct ff_str key);
 struct ff_step_names task_list_unused(struct job_steps *);
+/* Logs the saved steps that the handler didn't use. They may have been renamed, and so have run again. */
+void task_log_unused(const struct ff_job *, struct ff_step_names);
 void task_history_free(struct task_history *);
 
 /* ---- digest.c ---- */
@@ -81,12 +82,23 @@ void task_check_unfinished_work(struct ff_job *, int code);
 struct ff_str task_idempotency_prefix(const struct run *);
 /* Copies the step's state from the history, or counts a new step. */
 enum ff_rc task_restore_step(struct run *, struct ff_error *) MUST_USE;
-/* Sends a command about the step and copies the step's new state. False if the invocation is over instead. */
+/* Sends a command about the step and copies the step's new state. */
+enum ff_rc task_update_step(struct run *, struct task_call *, struct ff_error *) MUST_USE;
+/* The same, but an error ends the invocation. False if the invocation is over. */
 bool task_send_for_step(struct run *, struct task_call *);
 /* False if the invocation is over instead. */
 bool task_begin_attempt(struct run *);
-void task_save_step(struct run *, struct ff_bytes result);
+/* Records how long the attempt took, for the decision to hand the run over. Returns that duration. */
+uint64_t task_time_attempt(const struct run *);
+enum ff_rc task_save_step(struct run *, struct ff_bytes result, struct ff_str encoding,
+                          struct ff_error *) MUST_USE;
 void task_fail_step(struct run *, struct ff_str category, struct ff_str reason);
+
+/* ---- backoff.c ---- */
+/* Reads whether the retry of a step is ready. */
+enum ff_rc task_refresh_retry(struct run *, struct ff_error *) MUST_USE;
+/* The step stays blocked if its backoff is long, or if its retry has to wait for a rate limit. */
+void task_await_short_backoff(struct run *);
 
 /* ---- waits.c: these return false if the invocation is over ---- */
 bool task_await_step(struct run *, const struct ff_await_step_args *);
@@ -99,8 +111,10 @@ void task_continue_as_new(struct ff_job *, struct ff_bytes input);
 /* ---- invocation.c ---- */
 /* False if the handler must not be called. */
 bool task_begin_invocation(struct ff_job *);
-/* These two end the invocation and return false if the run is being cancelled. The second also does so if the run is
- * paused or has to be handed over. The step is NULL for a call that has none. */
+/* Whether the run is paused or has to be handed over, so that no further step should start. */
+bool task_must_release(const struct ff_job *);
+/* These two end the invocation and return false if a task with a definition is being cancelled. The second also does so
+ * if the run must be released. The step is NULL for a call that has none. */
 bool task_may_wait(struct ff_job *, const struct run *);
 bool task_may_start_work(const struct run *);
 /* `children` is how many children must finish to resume the run. */
@@ -113,8 +127,6 @@ void task_fail_for_timeout(const struct run *);
 /* Sends progress that the engine ignores if a replay repeats it. */
 enum ff_rc task_report_progress(struct ff_job *, const struct ff_progress_args *,
                                 struct ff_error *) MUST_USE;
-/* False for the endings that only a low-level operation can express. */
-bool task_ends_with_command(const struct ff_job *);
 enum ff_rc task_send_ending(struct ff_job *, bool may_claim, struct ff_job_ending *) MUST_USE;
 /* Reports that the handler of a lost lease has returned, which lets the failure handler start. */
 void task_settle(struct ff_job *);

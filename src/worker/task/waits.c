@@ -16,34 +16,41 @@ static bool open_wait(struct run *run, const struct ff_await_step_args *wait) {
   return task_send_for_step(run, &call);
 }
 
-bool task_await_step(struct run *run, const struct ff_await_step_args *wait) {
-  struct ff_job *job = run->job;
+static bool check_task_wait(struct ff_job *job, const struct ff_await_step_args *wait) {
   const char *unsupported = wait->stay      ? "stay"
                             : wait->news    ? "news"
                             : wait->cleanup ? "cleanup"
                                             : NULL;
-  if (unsupported) {
-    struct ff_error error;
-    (void)error_field(&error, FF_CODE_invalid_input, unsupported,
-                      "a task's wait cannot set `%s`; use ff_runtime_on for this handler",
-                      unsupported);
-    job_reject_step(job, &error);
-    return false;
-  }
-  if (!task_may_wait(job, run) || (!run->is_stored && !open_wait(run, wait))) return false;
-  if (!run->ended && task_may_wait(job, run)) task_suspend_run(job, UINT32_MAX);
-  return run->ended;
+  struct ff_error error;
+  if (!unsupported) return true;
+  (void)error_field(&error, FF_CODE_invalid_input, unsupported,
+                    "a task's wait cannot set `%s`; use ff_runtime_on for this handler",
+                    unsupported);
+  job_reject_step(job, &error);
+  return false;
 }
 
-/* The engine rejects commands if a low-level operation has created the run's first step, so send an empty one first. */
-static bool enable_commands(struct ff_job *job) {
-  struct ff_error error;
-  struct task_call call = {.command = {.type = FF_command_type_confirm_failures}};
-  if (job->steps->saved || job->steps->task.open_children) return true;
-  bool is_sent = task_send(job, &call, &error) == FF_OK;
-  if (!is_sent) task_abort(job, &error);
-  ff_clear(&call.result);
-  return is_sent;
+/* The wait must not take a signal or time out during the cleanup, because a replay would then skip that cleanup. */
+static bool interrupt_wait(struct run *run) {
+  struct task_call call = {.command.type = FF_command_type_withdraw};
+  if (run->is_stored && !task_send_for_step(run, &call)) return false;
+  if (!run->ended || run->shown.failure) run->shown.failure = "cancellation was requested";
+  return true;
+}
+
+bool task_await_step(struct run *run, const struct ff_await_step_args *wait) {
+  struct ff_job *job = run->job;
+  bool has_definition = job_has_definition(job);
+  bool is_interruptible = !has_definition && !wait->cleanup;
+  if ((has_definition && !check_task_wait(job, wait)) || !task_may_wait(job, run)) return false;
+  if (is_interruptible && ff_job_cancel_asked(job)) return interrupt_wait(run);
+  if ((!run->is_stored || wait->stay) && !open_wait(run, wait)) return false;
+  if (run->ended || wait->stay) return true;
+  if (!task_may_wait(job, run)) return false;
+  if (is_interruptible && ff_job_cancel_asked(job)) return interrupt_wait(run);
+  task_suspend_run(job, wait->news && wait->children ? wait->children : UINT32_MAX);
+  job->commands.ignores_cancel = wait->cleanup;
+  return false;
 }
 
 #define CHILD_DIGEST_PREFIX "c:" /* the digests of other SDKs are not comparable */
@@ -80,14 +87,10 @@ bool task_check_child_input(struct run *run, const struct ff_start_child_args *c
 
 static bool send_child(struct run *run, const struct ff_start_child_args *child) {
   run->behind = run->job->steps->task.children_after;
-  if (!is_json_encoding(child->payload_encoding)) { /* a command can't carry another encoding */
-    struct ff_start_child_args args = *child;
-    args.inherit = true;
-    return enable_commands(run->job) && run_start_child(run, &args);
-  }
+  bool has_target = child->execution_kind.len || child->lane_id.len;
   struct task_call call = {.command = {.type = FF_command_type_start_child,
                                        .execution_kind = child->execution_kind,
-                                       .lane_id = child->lane_id,
+                                       .lane_id = has_target ? child->lane_id : TEXT_LIT("default"),
                                        .value = child->input_payload,
                                        .priority = child->priority,
                                        .tags = child->tags,
@@ -99,7 +102,9 @@ static bool send_child(struct run *run, const struct ff_start_child_args *child)
                                        .definition = child->definition,
                                        .trace = child->trace}};
   char digest[CHILD_DIGEST_LEN + 1];
-  if (run->key.len) call.inputs_digest = digest_child(child, digest);
+  call.encoding = task_choose_encoding(run->job, child->payload_encoding);
+  if (run->key.len && job_has_definition(run->job))
+    call.inputs_digest = digest_child(child, digest);
   return task_send_for_step(run, &call);
 }
 
@@ -121,6 +126,10 @@ bool task_join(struct ff_job *job, uint32_t open) {
 void task_continue_as_new(struct ff_job *job, struct ff_bytes input) {
   struct ff_error error;
   struct task_call call = {.command = {.type = FF_command_type_continue_as_new, .value = input}};
+  struct ff_str encoding = job->task->payload_encoding;
+  if (!input.ptr) call.command.value = job->task->input_payload;
+  if (!input.ptr || !job_has_definition(job))
+    call.encoding = encoding.len ? encoding : TEXT_LIT("");
   if (task_send(job, &call, &error) == FF_OK) job_let_go(job);
   else task_abort(job, &error);
   ff_clear(&call.result);

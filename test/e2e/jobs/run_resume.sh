@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016
 . "$(dirname "$0")/../lib.inc"
 
-# A script gets the whole grace period, even after a step that takes most of it.
+# A stopping worker releases a script whose next step may not fit in the rest of the grace period.
 store="sqlite:$work/work.db"
 expect 0 submit deploy --key deploy --url "$store"
 "$FF" work deploy --url "$store" -- sh -c \
@@ -122,6 +122,7 @@ PYTHON
 
 unset FF_TEST_CLOCK FF_API_TOKEN
 wait $worker
-test -e started || fail 'the stopping worker ended the script early'
+[ ! -e started ] || fail 'the stopping worker started a step that might not fit'
+expect 0 work deploy --exit-when-idle 1s --url "$store" -- sh -c 'ff step long -- false && ff step next -- true'
 expect 0 state deploy --url "$store"
 has out completed

@@ -144,7 +144,7 @@ has out 'a line2:1:ff: '
 equal "$(grep -c '2:1:ff: ' out)" 4 'refusals of one line'
 has out 'at most 128 bytes'
 has out 'at most 256 bytes'
-has out 'already used in this invocation'
+has out 'started twice in one invocation'
 effects refused 0
 expect 2 step name -- sh -c 'echo refused >>effects'
 has err 'must be called from a command started by'

@@ -29,7 +29,7 @@ expect 0 result "$id"
 equal "$(tr -d ' ' <out) $(lines effects)" '200000 1' 'size and effects'
 expect 0 attempts "$id" -o jsonl
 equal "$(lines out)" 1 attempts
-equal "$(grep -c _step proxy.log)" 16 faults
+equal "$(lines proxy.log)" 21 'the port and the faults'
 
 # An invalid key fails the run without an effect and without a retry.
 work invalid "$FF_URL" <<'EOT'

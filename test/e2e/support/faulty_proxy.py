@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A proxy that fails the first calls of each step operation in the ways that infrastructure does.
+"""A proxy that fails the first calls of each step command in the ways that infrastructure does.
 
 usage: faulty_proxy.py PORT    of the server on 127.0.0.1; prints its own port, then each fault
 """
@@ -7,6 +7,7 @@ usage: faulty_proxy.py PORT    of the server on 127.0.0.1; prints its own port, 
 import collections
 import http.client
 import http.server
+import json
 import sys
 
 SERVER = int(sys.argv[1])
@@ -16,7 +17,7 @@ FAULTS = [
     (429, b'{"code":"rate_limit_exceeded"}'),
     (500, b'{"code":"retry_exhausted"}'),
 ]
-OPERATIONS = ("read_step", "save_step", "fail_step", "await_step")
+OPERATIONS = ("read_history", "save_step", "fail_step", "wait", "suspend")
 calls: collections.Counter[str] = collections.Counter()
 
 
@@ -34,6 +35,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def respond(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         operation = self.path.rpartition("/")[2]
+        if operation == "apply_commands" and (commands := json.loads(body).get("commands")):
+            operation = commands[0]["type"]
         calls[operation] += 1
         if operation in OPERATIONS and calls[operation] <= len(FAULTS):
             status, body = FAULTS[calls[operation] - 1]

@@ -1,6 +1,6 @@
 /*
  * The C task of upgrade.py, which both releases compile. Its input is a JSON string with a program's name and a kind of
- * wait. It writes the `start` entries of a saga driver's ledger.
+ * wait. It writes the `start` entries of a saga driver's ledger. For handlers.py, AS_HANDLER selects ff_runtime_on.
  */
 #include "flowfabric/flowfabric.h"
 
@@ -78,9 +78,15 @@ int main(void) {
   struct ff_error error;
   const struct ff_task_spec *task = FF_TASK(.name = "order", .run = run_order, .retries = 1,
                                             .backoff = "{\"type\":\"fixed\",\"delay_ms\":3600000}");
-  if (ff_open(getenv("FF_URL"), NULL, &engine, &error) ||
-      ff_runtime_new(engine, &options, &runtime, &error) ||
-      ff_runtime_task(runtime, task, &error) || ff_runtime_run(runtime, &error))
-    fprintf(stderr, "driver: %s\n", error.detail);
+  struct ff_str queue = ff_text("default");
+  bool is_handler = getenv("AS_HANDLER") != NULL;
+  if (is_handler) options.lane_ids = (struct ff_strs){&queue, 1};
+  if (!ff_open(getenv("FF_URL"), NULL, &engine, &error) &&
+      !ff_runtime_new(engine, &options, &runtime, &error)) {
+    if (is_handler) ff_runtime_on(runtime, "order", run_order, NULL);
+    if (is_handler || !ff_runtime_task(runtime, task, &error))
+      (void)!ff_runtime_run(runtime, &error);
+  }
+  fprintf(stderr, "driver: %s\n", error.detail);
   return 1;
 }
