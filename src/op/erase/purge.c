@@ -10,6 +10,7 @@
 #include "op/tx/commit_budget.h"
 #include "op/due/walk.h"
 #include "op/erase/deleted_parent.h"
+#include "op/erase/expire_output.h"
 #include "op/execution/attempt_timeout.h"
 #include "op/execution/erasing.h"
 #include "op/execution/generation.h"
@@ -297,11 +298,12 @@ static enum ff_rc purge_run(struct tx *tx, const void *args, const void *prep, v
   struct purge_execution_result *r = result;
   const struct execution *x = NULL;
   bool kept = false;
-  (void)prep, (void)e;
+  (void)prep;
   struct execution key = {.partition = a->execution.partition, .id = a->execution.uuid};
   TRY(tx_get_execution(tx, &key, &x));
   r->outcome = x ? FF_outcome_not_due : FF_outcome_not_found;
   if (!x || !purge_due(tx, x, a->retention_ms)) return FF_OK;
+  if (run_outlasts_output(x)) return run_expire_output(tx, x, e);
   if (!x->erasing && generation_passes_at(x) > tx_now(tx)) {
     if (a->postpones) tx_edit_execution(tx, x)->purge_held_until = generation_passes_at(x);
     return FF_OK;
