@@ -447,17 +447,27 @@ static bool is_reclaimable(struct engine *e, const struct ff_id *id) {
   return result.outcome != FF_outcome_not_reclaimable;
 }
 
+static bool can_mark_expired(struct engine *e, const struct ff_id *id) {
+  struct ff_mark_lease_expired_if_due_args args = FF_ARGS(mark_lease_expired_if_due);
+  struct ff_mark_lease_expired_if_due_result result;
+  args.execution_id = ff_text(id->text);
+  call(e, OP_mark_lease_expired_if_due, &args, &result);
+  return result.outcome == FF_outcome_marked_expired;
+}
+
 /* L-66. No scanner runs here. */
 static void a_request_to_reclaim_begins_the_grace_period(void **state) {
-  struct ff_handle handle;
-  struct ff_id id;
-  struct engine *e = open_after_outage(&handle, &id, 1);
+  struct ff_handle handles[2];
+  struct ff_id ids[2];
+  struct engine *e = open_after_outage(handles, ids, 2);
   (void)state;
-  assert_false(is_reclaimable(e, &id));
+  assert_false(is_reclaimable(e, &ids[0]));
+  assert_false(can_mark_expired(e, &ids[1]));
   engine_close(e);
   pass(5100);
   e = open_engine();
-  assert_true(is_reclaimable(e, &id));
+  assert_true(is_reclaimable(e, &ids[0]));
+  assert_true(can_mark_expired(e, &ids[1]));
   engine_close(e);
 }
 

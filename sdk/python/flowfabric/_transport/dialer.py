@@ -36,9 +36,6 @@ class Dialer:
         host = url.authority(None if self._port == STANDARD_PORTS[url.scheme] else self._port)
         return Connection(opened, host, headers, url.prefix)
 
-    def working_url(self) -> ServerUrl:
-        return self._url
-
     def _open_socket(self, timeout_s: float) -> socket.socket:
         try:
             if self._proxy:
