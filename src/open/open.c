@@ -163,6 +163,7 @@ static enum ff_rc join_owner(struct open_store *e, const struct store_url *store
   if (share_join(e->key, options, &e->handle.client, &unheard) != FF_OK) {
     if (users >= 0) close(users);
     if (unheard.code == FF_CODE_timeout) tell_hanging(error);
+    if (unheard.code == FF_CODE_config) *error = unheard; /* an invalid setting */
     return error->rc;
   }
   if (options->share) TRY(start_standby(e, store, users, options, error));

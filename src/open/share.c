@@ -7,6 +7,7 @@
 #include "base/descriptor.h"
 #include "base/net/local_socket.h"
 #include "base/os/file.h"
+#include "client/settings.h"
 #include "open/open.h"
 #include "server/server.h"
 
@@ -80,7 +81,13 @@ enum ff_rc share_join(const char *key, const struct ff_open_options *options,
   char path[PATH_MAX + 8];
   if (!socket_path(key, path, sizeof path))
     return error_set(e, FF_CODE_store_busy, "not shared");
-  return client_open_socket(path, options, out, e);
+  struct arena arena;
+  const char *warning;
+  arena_init(&arena);
+  enum ff_rc rc = client_share_settings(path, options, &arena, &warning, e);
+  if (warning) open_warn(options, "%s", warning);
+  arena_fini(&arena);
+  return rc == FF_OK ? client_open_socket(path, options, out, e) : rc;
 }
 
 int share_hold_server(const char *path) {

@@ -183,6 +183,9 @@ static const struct rule rules[] = {
     {"max_partitions_per_call", ANY, 0, NULL, 32},
     {"trim_retention.retention_ms", NOT_NEGATIVE, 0, NULL, 0},
     {"run_scanner.name", CHOICE, 0, "dedup_sweep", 0},
+    {"set_config.name", CHOICE, 0, "FF_LEASE_RENEWED_EVENTS", 0},
+    {"set_config.value", CHOICE, 0, "on", 0},
+    {"only_raise", ANY, 0, NULL, 0},
     {"by_ms", ANY, 0, NULL, 1}, /* of a test clock: test_advance.c */
     {"advance_clock.to", ANY, 0, NULL, 0},
     {"has_wait_ms", ANY, 0, NULL, 0},

@@ -221,8 +221,6 @@ static void say_console(const struct cli *cli) {
 
 static int open_store(struct run *run) {
   struct ff_open_options open_options = FF_OPEN_OPTIONS_INIT;
-  open_options.auto_reclaim_delay_ms = 1;
-  open_options.retention_ms = RUN_KEEP_MS;
   open_options.share = true;
   open_options.console = run->console;
   int code = cli_open_worker(run->cli, &open_options);

@@ -9,6 +9,7 @@
 #include "base/os/embedding.h"
 #include "base/os/socket.h"
 #include "client/client.h"
+#include "client/settings.h"
 #include "daemon/join/crash_log.h"
 #include "daemon/join/system.h"
 #include "daemon/join/target.h"
@@ -165,6 +166,21 @@ static bool find_address(struct arena *arena, const struct join_target *t,
   return false;
 }
 
+/* The server may have the environment of another process. */
+static bool share_settings(struct arena *arena, const struct join_target *t, const char **warning,
+                           struct join_failure *failure) {
+  static const struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
+  struct ff_error error;
+  if (client_share_settings(t->socket, &options, arena, warning, &error) != FF_OK) {
+    *failure = join_open_failure(arena, t, &error);
+    if (error.field[0])
+      failure->message =
+          arena_printf(arena, "invalid value for %s: %s", error.field, error.detail).ptr;
+    return false;
+  }
+  return true;
+}
+
 static void append_field(struct buffer *out, const char *name, const char *value) {
   struct buffer text;
   buffer_init(&text);
@@ -207,14 +223,19 @@ int join_run(const char *store, bool is_subcommand) {
   arena_init(&arena);
   buffer_init(&line);
   buffer_append_char(&line, '{');
+  const char *warning = NULL;
   bool found_crash = false;
   bool joined = join_target_find(&arena, store, &t, &failure) &&
                 ensure_server(&arena, &t, is_subcommand, &found_crash, &failure) &&
-                find_address(&arena, &t, &address, &failure);
+                find_address(&arena, &t, &address, &failure) &&
+                share_settings(&arena, &t, &warning, &failure);
   if (joined) append_address(&arena, &line, &t, &address);
   else append_failure(&line, &failure);
-  if (found_crash || (joined && crash_log_is_recent(&t)))
-    append_field(&line, "warning", crash_log_warning(&arena, &t));
+  if (found_crash || (joined && crash_log_is_recent(&t))) {
+    const char *crash = crash_log_warning(&arena, &t);
+    warning = warning ? arena_printf(&arena, "%s; %s", crash, warning).ptr : crash;
+  }
+  if (warning) append_field(&line, "warning", warning);
   /* An application that handles Ctrl-C or SIGTERM needs its server while it drains. */
   if (joined && !isatty(STDIN_FILENO)) os_ignore_group_signals();
   printf("%s}\n", line.ptr);

@@ -1,6 +1,7 @@
 """The settings of a whole store apply to every process on it, whatever the order in which the processes start."""
 
 import contextlib
+import json
 import os
 import subprocess
 import sys
@@ -105,6 +106,24 @@ def test_a_command_does_not_shorten_the_default(work: Path) -> None:
     url = f"sqlite:{work}/shop.db"
     ff(url, "submit", "mail", FF_RETENTION_MS="1000")
     assert "FF_RETENTION_MS" not in ff(url, "doctor")
+
+
+def test_a_process_that_joins_an_engine_saves_its_settings(work: Path) -> None:
+    file = work / "shop.db"
+    command = [os.environ["FFSERVER"], "--join", str(file)]
+
+    def join(**settings: str) -> str:
+        done = subprocess.run(command, env=os.environ | settings, input="", capture_output=True, text=True, check=False)
+        return done.stdout
+
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as first:
+        assert first.stdout
+        assert "socket" in json.loads(first.stdout.readline())
+        assert "warning" not in json.loads(join(FF_RETENTION_MS=MONTH_MS))
+        assert "set_config name=FF_RETENTION_MS value=1000" in json.loads(join(FF_RETENTION_MS="1000"))["warning"]
+        assert "FF_RETENTION_MS" in json.loads(join(FF_RETENTION_MS="7d"))["error"]["message"]
+        doctor = " ".join(ff(f"sqlite:{file}", "doctor", FF_AUDIT="all").split())
+        assert f"FF_RETENTION_MS={MONTH_MS}, FF_AUDIT=all" in doctor
 
 
 if __name__ == "__main__":
