@@ -110,13 +110,13 @@ def call_arguments(save: Save) -> None:
 def json_input(save: Save) -> None:
     write("order.json", save(json.dumps({"customer": WORD}, ensure_ascii=False, indent=1) + "\n"))
     run = output("FF", "submit", "bill", "--payload", "@order.json").strip()
-    assert json.loads(ff_output("payload", run)) == {"customer": WORD}
+    assert json.loads(ff_output("input", run)) == {"customer": WORD}
 
 
 def check_other_inputs_stay_unchanged() -> None:
     for contents in b"\xff\xfe\x00\xd8 not text", "a;ü\r\n".encode("utf-8-sig"), "{\\rtf ü}".encode("cp1252"), b"":
         run = output("FF", "submit", "import", "--payload", "-", stdin=contents).strip()
-        assert subprocess.check_output([os.environ["FF"], "payload", run]) == contents
+        assert subprocess.check_output([os.environ["FF"], "input", run]) == contents
 
 
 @contextlib.contextmanager

@@ -302,8 +302,8 @@ def test_mistakes_of_the_first_day() -> None:
         app.task(budget=1000)  # type: ignore[call-overload]
     with pytest.raises(FlowFabricError, match="threads: '3' is not a valid number"):
         app.worker(threads="3")  # type: ignore[arg-type]
-    with pytest.raises(FlowFabricError, match="use TestApp for an in-memory store"):
-        App(":memory:")
+    with pytest.raises(FlowFabricError, match="write memory: for a store in memory"):
+        App(":memory:").count_runs()
     with pytest.raises(FlowFabricError, match=r"'shop\.py:app' does not have the form MODULE:APP"):
         load_app("shop.py:app", "shop:app")
     forgotten = asyncio.sleep(0)

@@ -165,7 +165,7 @@ def test_links_and_long_names(tmp_path: Path) -> None:
     run = App(real).task(name="one")(lambda task: 1).submit()
     assert App(tmp_path / "link.db").find(run.id).state == "waiting"
     with pytest.raises(FlowFabricError, match="is 100 bytes long, and the limit is 80"):
-        App(tmp_path / ("n" * 100))
+        App(tmp_path / ("n" * 100)).count_runs()
 
 
 def test_children_are_shown_by_their_keys(app: App) -> None:
