@@ -102,7 +102,7 @@ static enum ff_rc read_url(struct client *c, struct ff_str url, struct ff_error 
     rest.len = len;
   }
   TRY(read_authority(c, rest, e));
-  if (c->secure) proxy_from_environment(c->host, c->port, &c->proxy);
+  if (c->secure) TRY(proxy_from_environment(c->host, c->port, &c->proxy, e));
   return read_query(c, query, e);
 }
 

@@ -90,19 +90,28 @@ static bool read_credentials(struct ff_str encoded, struct proxy *out) {
   return true;
 }
 
-void proxy_from_environment(const char *host, const char *port, struct proxy *out) {
-  const char *url = read_variable("https_proxy", "HTTPS_PROXY");
+static bool parse_proxy(const char *url, struct proxy *out) {
   uint64_t number = 80;
-  *out = (struct proxy){0};
-  if (!*url || is_exempt(host, port)) return;
   if (strncasecmp(url, "http://", 7) == 0) url += 7;
-  if (strstr(url, "://")) return;
+  if (strstr(url, "://")) return false;
   const char *at = strrchr(url, '@');
-  if (at && !read_credentials(text_of(url, (size_t)(at - url)), out)) return;
+  if (at && !read_credentials(text_of(url, (size_t)(at - url)), out)) return false;
   if (at) url = at + 1;
   struct ff_str digits, name = split_port(text_of(url, strcspn(url, "/")), &digits);
-  if (digits.len && (!parse_u64(digits, &number) || number > UINT16_MAX)) return;
-  if (name.len >= sizeof out->host) return;
+  if (digits.len && (!parse_u64(digits, &number) || number > UINT16_MAX)) return false;
+  if (!name.len || name.len >= sizeof out->host) return false;
   snprintf(out->host, sizeof out->host, TEXT_FMT, TEXT_ARG(name));
   snprintf(out->port, sizeof out->port, "%u", (unsigned)(uint16_t)number);
+  return true;
+}
+
+enum ff_rc proxy_from_environment(const char *host, const char *port, struct proxy *out,
+                                  struct ff_error *error) {
+  const char *url = read_variable("https_proxy", "HTTPS_PROXY");
+  *out = (struct proxy){0};
+  if (!*url || is_exempt(host, port) || parse_proxy(url, out)) return FF_OK;
+  return error_field(error, FF_CODE_config, "HTTPS_PROXY",
+                     "HTTPS_PROXY must have the form http://[USER:PASSWORD@]HOST[:PORT]; to "
+                     "connect directly, add %.100s to NO_PROXY",
+                     host);
 }

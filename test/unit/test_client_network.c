@@ -108,8 +108,9 @@ static void proxy_variables(void **state) {
   } rows[] = {{"http://p:3128/", "", "a.example", "p:3128"},
               {"p", "", "a.example", "p:80"},
               {"http://u:p@[::1]:8080", "", "a.example", "::1:8080"},
-              {"socks5://p:1080", "", "a.example", ":"},
-              {"http://p:99999", "", "a.example", ":"},
+              {"socks5://p:1080", "", "a.example", NULL},
+              {"socks5://p:1080", "example", "a.example", ":"},
+              {"http://p:99999", "", "a.example", NULL},
               {"p:1", "*", "10.0.0.1", ":"},
               {"p:1", "other, .EXAMPLE", "a.example", ":"},
               {"p:1", "*.example", "a.example", ":"},
@@ -126,11 +127,13 @@ static void proxy_variables(void **state) {
     char chosen[300];
     setenv("https_proxy", rows[checked].proxy, 1);
     setenv("no_proxy", *rows[checked].exempt ? rows[checked].exempt : ",", 1);
-    proxy_from_environment(rows[checked].host, "443", &proxy);
+    enum ff_rc rc = proxy_from_environment(rows[checked].host, "443", &proxy, NULL);
     snprintf(chosen, sizeof chosen, "%s:%s", proxy.host, proxy.port);
-    if (strcmp(chosen, rows[checked].chosen) != 0) fail_msg("row %zu: %s", checked, chosen);
+    if (rows[checked].chosen ? rc != FF_OK || strcmp(chosen, rows[checked].chosen) != 0
+                             : rc != FF_CONFIG)
+      fail_msg("row %zu: %s", checked, chosen);
   }
-  assert_int_equal(checked, 15);
+  assert_int_equal(checked, 16);
   unsetenv("https_proxy");
   unsetenv("no_proxy");
 }

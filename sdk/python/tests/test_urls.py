@@ -189,8 +189,8 @@ def test_a_failing_proxy_fails_the_call(serve: Serve, monkeypatch: pytest.Monkey
     ids=range(11),
 )
 def test_no_error_shows_a_password(store: Any) -> None:
-    with pytest.raises(FlowFabricError, match=r"is not the URL of a FlowFabric server|got bytes") as caught:
-        App(store)
+    with pytest.raises(FlowFabricError, match=r"is not the URL|not a file name|unknown store|got bytes") as caught:
+        App(store).count_runs()
     assert caught.value.field == "store"
     assert "hunter2" not in "".join(traceback.format_exception(caught.value))
 
@@ -198,3 +198,11 @@ def test_no_error_shows_a_password(store: Any) -> None:
 def test_a_file_name_may_contain_a_colon_and_an_at_sign(tmp_path: Path) -> None:
     App(tmp_path / "shop:a@b.db").task(name="order")(lambda task: None).submit()
     assert (tmp_path / "shop:a@b.db").exists()
+
+
+def test_an_unsupported_proxy_is_not_bypassed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("https_proxy", "socks5://127.0.0.1:1")
+    monkeypatch.setenv("no_proxy", "other.example")
+    with pytest.raises(FlowFabricError, match=r"add ff\.example to NO_PROXY"):
+        App("https://ff.example")
+    App("https://other.example")

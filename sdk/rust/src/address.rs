@@ -26,7 +26,7 @@ impl Route {
 
     pub fn to(url: &Url) -> Result<Self, EngineError> {
         let (client, proxy) =
-            if url.scheme() == "https" { (with_tls()?, proxy_from_environment()) } else { (no_tls(), None) };
+            if url.scheme() == "https" { (with_tls()?, proxy_from_environment()?) } else { (no_tls(), None) };
         let has_proxy = proxy.is_some();
         let client = match proxy {
             Some(proxy) => client.proxy(proxy).connect_timeout(CONNECT),
@@ -71,15 +71,17 @@ fn with_tls() -> Result<ClientBuilder, EngineError> {
 }
 
 /// A value that is not an HTTP proxy is meant for other programs and is ignored.
-fn proxy_from_environment() -> Option<Proxy> {
+fn proxy_from_environment() -> Result<Option<Proxy>, EngineError> {
     let read = |names: [&str; 2]| names.into_iter().find_map(|name| std::env::var(name).ok().filter(|v| !v.is_empty()));
-    let url = read(["https_proxy", "HTTPS_PROXY"]).filter(|url| url.starts_with("http://") || !url.contains("://"))?;
     let exempt = read(["no_proxy", "NO_PROXY"]).unwrap_or_default();
-    if exempt.split(',').any(|entry| entry.trim() == "*") {
-        return None;
-    }
+    let is_exempt = exempt.split(',').any(|entry| entry.trim() == "*");
+    let Some(url) = read(["https_proxy", "HTTPS_PROXY"]).filter(|_| !is_exempt) else {
+        return Ok(None);
+    };
     let url = if url.contains("://") { url } else { format!("http://{url}") };
-    Some(Proxy::https(url).ok()?.no_proxy(NoProxy::from_string(&exempt)))
+    let proxy =
+        Proxy::https(url).map_err(|_| invalid("HTTPS_PROXY", "must have the form http://[USER:PASSWORD@]HOST[:PORT]"))?;
+    Ok(Some(proxy.no_proxy(NoProxy::from_string(&exempt))))
 }
 
 /// The route to the server, and the URL that goes before `/v1`.

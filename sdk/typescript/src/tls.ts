@@ -92,7 +92,6 @@ function trustedAuthorities(): string[] | undefined {
 const setting = (name: string) => (process.env[name.toLowerCase()] || process.env[name] || "").trim();
 const withoutBrackets = (host: string) => host.replace(/^\[|\]$/g, "");
 
-/** A value other than [http://][USER:PASSWORD@]HOST[:PORT], such as socks5://…, selects no proxy. */
 function tunnelRequest(server: URL): http.RequestOptions | undefined {
   const value = setting("HTTPS_PROXY");
   const url = value.includes("://") ? value : `http://${value}`;
@@ -101,8 +100,11 @@ function tunnelRequest(server: URL): http.RequestOptions | undefined {
     setting("NO_PROXY")
       .toLowerCase()
       .match(/[^\s,]+/g) ?? [];
-  if (!/^http:/i.test(url) || !URL.canParse(url)) return undefined;
-  if (excluded.some((entry) => isExcluded(withoutBrackets(server.hostname), port, entry))) return undefined;
+  if (!value || excluded.some((entry) => isExcluded(withoutBrackets(server.hostname), port, entry))) return undefined;
+  if (!/^http:/i.test(url) || !URL.canParse(url)) {
+    const advice = `to connect directly, add ${server.hostname} to NO_PROXY`;
+    throw new BadValue("HTTPS_PROXY", "it must have the form http://[USER:PASSWORD@]HOST[:PORT]", advice, "config");
+  }
   const proxy = new URL(url);
   const path = `${server.hostname}:${port}`;
   const headers: Record<string, string> = { host: path };

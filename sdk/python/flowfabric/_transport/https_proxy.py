@@ -6,6 +6,8 @@ import socket
 import urllib.parse
 from typing import NamedTuple
 
+from ..errors import FlowFabricError
+
 MAX_RESPONSE_BYTES = 16_384
 
 
@@ -43,7 +45,6 @@ def setting(name: str) -> str:
 
 
 def proxy_for(host: str, port: int) -> Proxy | None:
-    """A value other than [http://][USER:PASSWORD@]HOST[:PORT], such as socks5://…, selects no proxy."""
     url = setting("HTTPS_PROXY")
     if not url or any(is_excluded(host, port, entry) for entry in setting("NO_PROXY").replace(",", " ").split()):
         return None
@@ -51,9 +52,11 @@ def proxy_for(host: str, port: int) -> Proxy | None:
         parts = urllib.parse.urlsplit(url if "://" in url else f"http://{url}")
         proxy_port = parts.port or 80
     except ValueError:
-        return None
-    if parts.scheme != "http" or not parts.hostname:
-        return None
+        parts, proxy_port = None, 0
+    if not parts or parts.scheme != "http" or not parts.hostname:
+        problem = "HTTPS_PROXY must have the form http://[USER:PASSWORD@]HOST[:PORT]"
+        advice = f"to connect directly, add {host} to NO_PROXY"
+        raise FlowFabricError(problem, code="config", field="HTTPS_PROXY", advice=advice)
     if parts.username is None:
         return Proxy(parts.hostname, proxy_port, "")
     credentials = base64.b64encode(urllib.parse.unquote_to_bytes(f"{parts.username}:{parts.password or ''}"))
