@@ -2,6 +2,6 @@
 
 import { App } from "flowfabric";
 
-const app = new App(process.argv[2]);
+const app = new App(process.argv[2] ?? "");
 await app.remote("probe").submit(null);
 await app.close();
