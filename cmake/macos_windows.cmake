@@ -40,7 +40,8 @@ if(WIN32)
   # Running commands needs fork, process groups and a shell. src/cli/bundled reports that to the user.
   list(FILTER sources EXCLUDE REGEX "/src/cli/(child/|task/|work/|step/|folder\\.c)")
   list(FILTER sources EXCLUDE REGEX "/src/cli/run/")
-  foreach(reader bashism file interpreter shell) # of job files, which other commands read too
+  # Other commands read job files, flow files and their stored runs too.
+  foreach(reader bashism file interpreter kept_steps shell undefined_steps versions walk)
     list(APPEND sources ${PROJECT_SOURCE_DIR}/src/cli/run/${reader}.c)
   endforeach()
   target_compile_definitions(ff_options INTERFACE _WIN32_WINNT=0x0A00 WIN32_LEAN_AND_MEAN NOGDI NOMINMAX

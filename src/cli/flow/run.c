@@ -45,18 +45,13 @@ static int show_dry_run(struct run *run) {
   return code == CLI_OK ? cli_flow_show_plan(run->cli, run->plan) : code;
 }
 
-static int start_flow(struct run *run) {
-  int code = check_capabilities(run, run->plan);
-  if (code == CLI_OK) code = interpreter_choose_for_flow(run->cli, &run->shell);
-  return code == CLI_OK ? run_start(run) : code;
-}
-
 int cli_flow_run(struct run *run, const char *file, bool dry_run) {
   struct flow_plan plan;
   int code = flow_file_load(run->cli, file, run->flow_key, NULL, &run->file, &plan);
   if (code != CLI_OK) return code;
   run->plan = &plan;
-  code = dry_run ? show_dry_run(run) : start_flow(run);
+  code = dry_run ? show_dry_run(run) : check_capabilities(run, &plan);
+  if (code == CLI_OK && !dry_run) code = run_start(run);
   run->plan = NULL;
   return code;
 }

@@ -389,6 +389,7 @@ void run_fini(struct run *run) {
 }
 
 int run_start(struct run *run) {
+  if (run->plan && interpreter_choose_for_flow(run->cli, &run->shell) != CLI_OK) return CLI_USAGE;
   if (!runner_init(&run->runner))
     return cli_error(CLI_UNREACHABLE, "cannot create a file descriptor: %s", strerror(errno));
   const struct task_server *tasks = &run->runner.tasks;

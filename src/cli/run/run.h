@@ -145,6 +145,10 @@ void run_remember(struct run *run, uint32_t index);
 int run_resume(struct run *run);
 /* Asks the engine about every line that has not ended: something else may have ended it. */
 void run_reconcile(struct run *run);
+bool run_worker_is_dead(const struct run *run, struct ff_str instance);
+bool run_is_held_as_removed(const struct ff_execution *execution);
+
+/* ---- walk.c ---- */
 /* `key` is absent unless the query has with_details and the server supports it. */
 typedef void run_visitor(void *user, const struct ff_execution *execution, struct ff_str key);
 /* Visits the runs in the file's queues that match the query. Returns an exit code. */
@@ -153,8 +157,6 @@ int run_walk_queue(struct run *run, struct ff_str queue, struct ff_query_executi
                    run_visitor *each, void *user);
 /* The value of a tag, which is absent if there is no such tag. */
 struct ff_str run_tag(struct ff_pairs tags, const char *key);
-bool run_worker_is_dead(const struct run *run, struct ff_str instance);
-bool run_is_held_as_removed(const struct ff_execution *execution);
 
 /* ---- match.c ---- */
 /* Gives each line that has a stored run its ID. Such a line must not be submitted. Returns an exit code. */

@@ -7,7 +7,6 @@
 #include "versions.h"
 
 #include "cli/flow/build.h"
-#include "flow.h"
 
 #include <string.h>
 
@@ -75,14 +74,14 @@ static int read_command(struct run *run, const struct stored_step *s, struct ff_
 
 static int read_users_answer(struct run *run, const char *flow_id, bool *is_same) {
   struct ff_describe_flow_result found;
-  char url[2 * PATH_MAX];
+  char shown[PATH_MAX], url[2 * PATH_MAX];
   int code = cli_flow_find(run->cli, flow_id, &found);
   if (code != CLI_OK) return code;
   *is_same = text_equal_c(run_tag(found.flow.tags, "flow.env"), "same");
   bool is_changed = text_equal_c(run_tag(found.flow.tags, "flow.env"), "changed");
   ff_clear(&found);
   if (*is_same || is_changed) return CLI_OK;
-  run_url(run, url, sizeof url);
+  cli_quoted(cli_url_shown(run->cli, shown, sizeof shown), url, sizeof url);
   return cli_error(CLI_REFUSED,
                    "%s was edited, and the release that ran it didn't record the env of its "
                    "steps. If you changed no env, keep the completed steps with `ff flow tag %s "
@@ -116,22 +115,4 @@ int flow_recover_definitions(struct run *run, struct stored_steps previous,
     earlier[i]->definition = arena_text(&run->file.arena, ff_text(definition));
   }
   return code;
-}
-
-int flow_record_definitions(struct run *run, const struct flow_versions *versions) {
-  for (size_t i = 0; versions->is_stored && i < versions->newest.count; i++) {
-    const struct stored_step *s = &versions->newest.items[i];
-    const struct run_line *line = run_find(run, s->id.text);
-    struct ff_set_execution_tag_args args = FF_ARGS(set_execution_tag);
-    struct ff_error error = {0};
-    char definition[DEFINITION_SIZE];
-    if (s->definition.len || !line) continue;
-    flow_step_definition(run, line->job, definition);
-    args.execution_id = ff_text(s->id.text);
-    args.key = ff_text(TAG_DEFINITION);
-    args.value = ff_text(definition);
-    if (ff_set_execution_tag(run->cli->engine, &args, NULL, &error) != FF_OK)
-      return cli_fail_about(run->cli, s->id.text, &error);
-  }
-  return CLI_OK;
 }

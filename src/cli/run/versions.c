@@ -35,7 +35,7 @@ static void collect_step(void *user, const struct ff_execution *e, struct ff_str
       .is_finished = e->lifecycle_phase == FF_lifecycle_phase_terminal,
       .is_completed = e->public_state == FF_public_state_completed,
       .was_restarted = e->replay_count > 0,
-      .is_running = e->leased && !run_worker_is_dead(c->run, e->worker_instance_id)};
+      .worker = e->leased ? arena_text(arena, e->worker_instance_id) : (struct ff_str){0}};
   if (!parse_i64(run_tag(e->tags, TAG_VERSION), &s->version)) s->version = 0;
   if (s->is_completed) s->result_id = s->id;
   else if (!s->was_restarted)
@@ -128,41 +128,4 @@ int flow_versions_find(struct run *run, struct flow_versions *out) {
   else out->newest = steps_of_flow(out->all, newest->flow_id.text);
   if (!out->is_stored) set_flow_id(run, ++out->number);
   return code;
-}
-
-static bool is_leftover(const struct run *run, const struct stored_step *s) {
-  return !s->is_finished && strcmp(s->flow_id.text, run->flow_id) != 0;
-}
-
-int flow_versions_check_idle(const struct run *run, const struct flow_versions *versions) {
-  for (size_t i = 0; i < versions->all.count; i++) {
-    const struct stored_step *s = &versions->all.items[i];
-    char name[256];
-    if (is_leftover(run, s) && s->is_running)
-      return cli_error(CLI_REFUSED,
-                       "step \"%s\" of an earlier version of %s is still running; wait for it, or "
-                       "stop that `ff flow run`",
-                       cli_line(s->name, name, sizeof name), run->file.name);
-  }
-  return CLI_OK;
-}
-
-int flow_versions_cancel_earlier(const struct run *run, const struct flow_versions *versions) {
-  const char *cancelled = "";
-  for (size_t i = 0; i < versions->all.count; i++) {
-    const struct stored_step *s = &versions->all.items[i];
-    struct ff_cancel_flow_args args = FF_ARGS(cancel_flow);
-    struct ff_error error = {0};
-    if (!is_leftover(run, s) || strcmp(s->flow_id.text, cancelled) == 0) continue;
-    cancelled = s->flow_id.text;
-    args.flow_id = ff_text(cancelled);
-    args.cancellation_policy = ff_text("cancel_all");
-    args.reason = ff_text("replaced by a newer version of the flow file");
-    args.wait = FF_flow_wait_wait_indefinite;
-    /* A concurrent `ff flow run`, or an operator, may have cancelled it already. */
-    if (ff_cancel_flow(run->cli->engine, &args, NULL, &error) != FF_OK &&
-        error.code != FF_CODE_flow_already_terminal)
-      return cli_fail_about(run->cli, cancelled, &error);
-  }
-  return CLI_OK;
 }

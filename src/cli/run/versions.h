@@ -25,7 +25,7 @@ struct stored_step {
   struct ff_id result_id; /* the run that has its result; "" = none */
   int64_t version, completed_at;
   bool is_finished, is_completed, was_restarted;
-  bool is_running; /* in a process that may be alive */
+  struct ff_str worker; /* the instance that holds its lease; absent = none */
 };
 
 struct stored_steps {
@@ -40,13 +40,17 @@ struct flow_versions {
   bool is_stored;             /* that version is the newest */
 };
 
-/* ---- versions.c; all functions return an exit code ---- */
-/* Sets run->flow_id. The result is in the file's arena. */
+/* ---- versions.c ---- */
+/* Sets run->flow_id. The result is in the file's arena. Returns an exit code. */
 int flow_versions_find(struct run *run, struct flow_versions *out);
+
+/* ---- replace.c; all functions return an exit code ---- */
 /* Fails if another process is still running a step of an earlier version. */
 int flow_versions_check_idle(const struct run *run, const struct flow_versions *versions);
 /* Cancels the unfinished flows of earlier versions. */
 int flow_versions_cancel_earlier(const struct run *run, const struct flow_versions *versions);
+/* Adds TAG_DEFINITION to the runs of a resumed flow. */
+int flow_record_definitions(struct run *run, const struct flow_versions *versions);
 
 /* ---- kept_steps.c ---- */
 /* A digest of the step's command, environment and dependencies. */
@@ -63,7 +67,5 @@ struct ff_str flow_needs_text(struct run *run, const struct flow_step *step);
 /* Sets the definitions of the previous version's steps that match their jobs. Returns an exit code. */
 int flow_recover_definitions(struct run *run, struct stored_steps previous,
                              struct stored_step *const *earlier);
-/* Adds the tag to the runs of a resumed flow. Returns an exit code. */
-int flow_record_definitions(struct run *run, const struct flow_versions *versions);
 
 #endif
