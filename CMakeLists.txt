@@ -265,6 +265,7 @@ target_include_directories(ff_cli_parts PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(ff_cli_parts PUBLIC flowfabric_static ff_options PkgConfig::YAML)
 add_executable(ff src/cli/main.c)
 target_link_libraries(ff PRIVATE ff_cli_parts ff_tls ff_program)
+include(cmake/step_launcher.cmake)
 
 # ---- ff-server: the library has the HTTP server, and src/daemon the program around it; tests link its parts ----
 file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS src/daemon/*.c)
