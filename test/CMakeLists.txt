@@ -522,6 +522,7 @@ if(TARGET ff)
     ff_test(released/unfinished_runs_${language} released
       ${comparison} ${released}/unfinished_runs/upgrade.py ${language})
   endforeach()
+  ff_test(released/unfinished_runs_handlers released ${comparison} ${released}/unfinished_runs/handlers.py)
   ff_test_tool(flowfabric flowfabric_archive)
 endif()
 
