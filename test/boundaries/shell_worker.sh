@@ -10,7 +10,7 @@ while read -r verb first second third; do
   step)
     status=0
     # shellcheck disable=SC2016 # the inner shell expands them
-    "$FF" step "$first" --key "$second" -- sh -c 'echo "$2" >>"$1/effects"; cat "$3"' \
+    "$FF" step "$first" --key "$second" --may-fail -- sh -c 'echo "$2" >>"$1/effects"; cat "$3"' \
       step "$plan" "$first $second" "$third" >value || status=$?
     [ "$status" != 2 ] || exit 2 # the step was rejected
     [ "$status" = 0 ] || printf failed >value

@@ -213,6 +213,13 @@ static int64_t look(void *user) {
 }
 
 /* Adds the cause of a failure that the command itself doesn't report to the end of its output. */
+static void append_cause(struct run_attempt *a, const char *cause) {
+  if (a->output_total && a->output[(a->output_total - 1) % RUN_OUTPUT_MAX] != '\n')
+    keep_output(a, "\n", 1);
+  keep_output(a, cause, strlen(cause));
+  keep_output(a, "\n", 1);
+}
+
 static void explain_status(const struct command *c, int status) {
   static const char broken_pipe[] =
       "a pipeline's reader stopped early; append \"|| true\" if that is intended";
@@ -221,11 +228,7 @@ static void explain_status(const struct command *c, int status) {
   const char *cause = c->child.had_leftovers ? CHILD_LEFTOVER_REASON
                       : is_broken_pipe       ? broken_pipe
                                              : NULL;
-  if (!cause) return;
-  if (a->output_total && a->output[(a->output_total - 1) % RUN_OUTPUT_MAX] != '\n')
-    keep_output(a, "\n", 1);
-  keep_output(a, cause, strlen(cause));
-  keep_output(a, "\n", 1);
+  if (cause) append_cause(a, cause);
 }
 
 struct run_outcome run_command(struct run_attempt *a, const char *results) {
@@ -251,17 +254,16 @@ struct run_outcome run_command(struct run_attempt *a, const char *results) {
     if (c.end != RUN_LOST) run_frames_send(a, true);
   }
   task_end(&c.task);
-  const char *warning = task_lost_step_warning(&c.task);
-  if (warning) run_show_event(a->run, a->line, "%s", warning);
+  struct task_verdict verdict = task_apply_steps(&c.task, status);
+  if (c.end == RUN_EXITED && verdict.reason) append_cause(a, verdict.reason);
   a->question = c.task.question;
   if (c.task.given_back) c.end = RUN_GIVEN_BACK;
   if (c.end != RUN_LOST && c.end != RUN_GIVEN_BACK && run_frames_are_truncated(a))
     a->line->is_log_truncated = true;
   child_close(&c.out);
   child_close(&c.err);
-  bool final = c.end == RUN_EXITED && WIFEXITED(status) &&
-               task_has_failed(&c.task, WEXITSTATUS(status));
-  return (struct run_outcome){c.end, status, final};
+  if (c.end != RUN_EXITED) return (struct run_outcome){c.end, status, false};
+  return (struct run_outcome){c.end, verdict.status, verdict.is_final};
 }
 
 char *run_output(const struct run_attempt *a, size_t *size) {

@@ -21,12 +21,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { KEY, RETRIES, STDIN, CLEANUP };
+enum { KEY, RETRIES, STDIN, MAY_FAIL, CLEANUP };
 static const struct cli_option options[] = {
     [KEY] = {"key", 'k', "KEY", "distinguishes steps with the same name, as in a loop"},
     [RETRIES] = {"retries", 0, "N", "number of retries after the first attempt"},
     [STDIN] = {"stdin", 0, NULL, "pass the script's standard input to the command"},
-    [CLEANUP] = {"cleanup", 0, NULL, "run even after cancellation was requested"},
+    [MAY_FAIL] = {"may-fail", 0, NULL, "let the script continue if the step fails"},
+    [CLEANUP] = {"cleanup", 0, NULL, "run even after a failed step or a cancellation request"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -37,7 +38,7 @@ struct step {
   const char *name, *key;
   int64_t retries;
   bool reads; /* standard input */
-  bool cleanup;
+  bool may_fail, cleanup;
   char **command;
   struct task_client runner;
   /* The current attempt: */
@@ -169,13 +170,11 @@ static int run_try(struct step *step) {
 /* Nothing has run, so there is nothing to save. */
 static int not_started(const struct step *step) {
   int failed = errno;
-  struct task_message report = {0}, answer = {0};
-  task_message_add(&report, "ask", "not_started");
-  (void)task_client_ask(&step->runner, &report, &answer);
-  task_message_fini(&report);
-  task_message_fini(&answer);
-  (void)cli_error(0, "step '%s': %s: %s", step->name, step->command[0], strerror(failed));
-  return child_may_start_later(failed) ? 75 : failed == ENOENT ? 127 : 126;
+  int code = child_may_start_later(failed) ? TASK_TRY_LATER : failed == ENOENT ? 127 : 126;
+  char why[400];
+  snprintf(why, sizeof why, "%.300s: %s", step->command[0], strerror(failed));
+  task_client_report_unstarted(&step->runner, code, why);
+  return cli_error(code, "step '%s': %s", step->name, why);
 }
 
 /* Handles the runner's final response. `before`: the result was already saved, so no attempt ran. */
@@ -235,6 +234,7 @@ static int run_in_task(struct step *step) {
   runner = step->runner.runner;
   task_client_begin(&question, "step", step->name, step->key);
   task_message_add_number(&question, "retries", step->retries);
+  task_message_add_number(&question, "may_fail", step->may_fail);
   task_message_add_number(&question, "cleanup", step->cleanup);
   task_message_add_number(&question, "stdin", step->reads);
   catch_signals();
@@ -247,18 +247,18 @@ static int run_in_task(struct step *step) {
   return code;
 }
 
-/* Arguments before `--` are ours, and the rest are the command. */
-static int run_step(struct cli *cli, int argc, char **argv) {
-  struct step step = {.cli = cli, .key = ""};
+/* Arguments before `--` are ours, and the rest are the command. Sets the command only if there is a step to run. */
+static int parse_step(struct cli *cli, int argc, char **argv, struct step *step) {
   struct cli_args args;
   int own = 0, option;
   while (own < argc && strcmp(argv[own], "--") != 0) own++;
   cli_args_init(&args, cli, own, argv);
   while ((option = cli_args_next(&args)) >= 0) {
-    if (option == KEY) step.key = args.value;
-    else if (option == STDIN) step.reads = true;
-    else if (option == CLEANUP) step.cleanup = true;
-    else if (!cli_parse_number(args.value, 0, RETRIES_MAX, &step.retries))
+    if (option == KEY) step->key = args.value;
+    else if (option == STDIN) step->reads = true;
+    else if (option == MAY_FAIL) step->may_fail = true;
+    else if (option == CLEANUP) step->cleanup = true;
+    else if (!cli_parse_number(args.value, 0, RETRIES_MAX, &step->retries))
       return cli_usage(cli, "--retries expects a number from 0 to %d, got '%s'", RETRIES_MAX,
                        args.value);
   }
@@ -266,10 +266,15 @@ static int run_step(struct cli *cli, int argc, char **argv) {
   if (args.word_count != 1)
     return cli_usage(cli, "step expects a name, followed by -- and a command");
   if (own + 1 >= argc) return cli_usage(cli, "step expects a command after --");
-  step.name = args.words[0];
-  step.command = argv + own + 1;
-  step.runner.fd = step.out = -1;
-  return run_in_task(&step);
+  step->name = args.words[0];
+  step->command = argv + own + 1;
+  return CLI_OK;
+}
+
+static int run_step(struct cli *cli, int argc, char **argv) {
+  struct step step = {.cli = cli, .key = "", .runner.fd = -1, .out = -1};
+  int code = parse_step(cli, argc, argv, &step);
+  return step.command ? run_in_task(&step) : task_client_report_usage(cli, code);
 }
 
 const struct cli_verb cli_verb_step = {
@@ -279,6 +284,7 @@ const struct cli_verb cli_verb_step = {
     .examples =
         "order=$(ff step order -- ./order.sh)\n"
         "ff step pay --retries 5 -- ./pay.sh \"$order\"\n"
+        "ff step card --may-fail -- ./card.sh || ff step invoice -- ./invoice.sh\n"
         "while read -r to; do ff step mail --key \"$to\" -- ./mail.sh \"$to\"; done < list",
     .notes =
         "Call `ff step` from a script started by `ff run`, `ff work` or `ff flow run`.\n"
@@ -293,17 +299,21 @@ const struct cli_verb cli_verb_step = {
         "If COMMAND exits with a nonzero code, the step fails. It is retried only if you\n"
         "pass --retries, after 1, 2, 4 and 8 seconds and then every 10 seconds. The\n"
         "retries of the run (`ff run --retries`) do not apply to its steps. The last\n"
-        "failure is saved too. If the script then exits with that code, the run fails\n"
-        "permanently.\n"
+        "failure is saved too.\n"
+        "\n"
+        "After a step has failed or been rejected, later steps and waits exit with 2\n"
+        "unless they have --cleanup, and the run fails whatever the script exits with.\n"
+        "To handle the failure in the script instead, pass --may-fail. If the script\n"
+        "then exits with the step's code, the run fails permanently.\n"
         "\n"
         "A step can save up to 16 MiB of output. A variable, pipe or file receives only\n"
         "the output of the last attempt, after that attempt finishes. Standard input is\n"
-        "empty unless you pass --stdin. Use & and wait to run steps concurrently, and\n"
-        "`ff steps RUN` to list them.\n"
+        "empty unless you pass --stdin. Use & to run steps concurrently. The run waits\n"
+        "for them even if the script exits. `ff steps RUN` lists a run's steps.\n"
         "\n"
         "After `ff cancel --ask`, a new step exits with 143 without running COMMAND,\n"
-        "unless it has --cleanup. If the script then exits with an error, the run is\n"
-        "cancelled.",
+        "unless it has --cleanup. The run is then cancelled, unless that step has\n"
+        "--may-fail and the script exits with 0.",
     .options = options,
     .storeless = true,
     .run = run_step,

@@ -11,7 +11,7 @@
 enum { KEY, CLEANUP, TEXT, APPROVERS };
 #define WAIT_ROWS                                                      \
   [KEY] = {"key", 'k', "KEY", "distinguishes steps with the same name, as in a loop"}, \
-  [CLEANUP] = {"cleanup", 0, NULL, "wait even after cancellation was requested"}
+  [CLEANUP] = {"cleanup", 0, NULL, "wait even after a failed step or a cancellation request"}
 static const struct cli_option options[] = {WAIT_ROWS, {NULL, 0, NULL, NULL}};
 static const struct cli_option ask_options[] = {
     WAIT_ROWS,
@@ -78,9 +78,10 @@ static int run_sleep(struct cli *cli, int argc, char **argv) {
   struct line line;
   int64_t length;
   int code = take_line(cli, argc, argv, "a duration", &line);
-  if (code != CLI_OK || !line.words) return code;
+  if (code != CLI_OK || !line.words) return task_client_report_usage(cli, code);
   if (!cli_parse_duration(line.words[1], &length) || length < 1)
-    return cli_usage(cli, "sleep expects a duration such as 10m or 3d, got '%s'", line.words[1]);
+    code = cli_usage(cli, "sleep expects a duration such as 10m or 3d, got '%s'", line.words[1]);
+  if (code != CLI_OK) return task_client_report_usage(cli, code);
   struct task_message question = begin(&line);
   task_message_add_number(&question, "wait_ms", length);
   return wait_in_task(cli, &line, &question);
@@ -98,16 +99,19 @@ static int wait_for_signal(const struct cli *cli, const struct line *line, const
 static int run_ask(struct cli *cli, int argc, char **argv) {
   struct line line;
   int code = take_line(cli, argc, argv, "a question", &line);
-  if (code != CLI_OK || !line.words) return code;
-  if (!*line.words[1]) return cli_usage(cli, "the question must not be empty");
-  if (line.approvers && !*line.approvers) return cli_usage(cli, "--approvers must not be empty");
+  if (code != CLI_OK || !line.words) return task_client_report_usage(cli, code);
+  if (!*line.words[1]) code = cli_usage(cli, "the question must not be empty");
+  else if (line.approvers && !*line.approvers)
+    code = cli_usage(cli, "--approvers must not be empty");
+  if (code != CLI_OK) return task_client_report_usage(cli, code);
   return wait_for_signal(cli, &line, line.words[1]);
 }
 
 static int run_receive(struct cli *cli, int argc, char **argv) {
   struct line line;
   int code = take_line(cli, argc, argv, NULL, &line);
-  return code != CLI_OK || !line.words ? code : wait_for_signal(cli, &line, NULL);
+  if (code != CLI_OK || !line.words) return task_client_report_usage(cli, code);
+  return wait_for_signal(cli, &line, NULL);
 }
 
 #define NOTES                                                                        \

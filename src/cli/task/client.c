@@ -50,11 +50,33 @@ void task_client_begin(struct task_message *question, const char *what, const ch
   if (within) task_message_add(question, "within", within);
 }
 
+void task_client_report_unstarted(const struct task_client *client, int code, const char *why) {
+  struct task_message report = {0}, answer = {0};
+  task_client_begin(&report, "not_started", "", "");
+  task_message_add_number(&report, "exit", code);
+  task_message_add(&report, "why", why);
+  if (task_message_send(client->fd, &report)) (void)task_message_receive(client->fd, &answer);
+  task_message_fini(&report);
+  task_message_fini(&answer);
+}
+
+int task_client_report_usage(const struct cli *cli, int code) {
+  struct task_client client = {.fd = -1};
+  char why[64];
+  snprintf(why, sizeof why, "`ff %s` has invalid arguments", cli->verb->name);
+  if (code == CLI_USAGE && getenv("FF_TASK") && task_client_open(cli, &client) == CLI_OK)
+    task_client_report_unstarted(&client, code, why);
+  task_client_close(&client);
+  return code;
+}
+
 bool task_client_ask(const struct task_client *client, const struct task_message *question,
                      struct task_message *answer) {
+  static const char too_long[] = "the name, key or question is too long";
   if (question->texts_len > TASK_TEXTS_MAX) {
     task_message_add(answer, "state", "refused");
-    task_message_add(answer, "why", "the name, key or question is too long");
+    task_message_add(answer, "why", too_long);
+    task_client_report_unstarted(client, CLI_USAGE, too_long);
     return true;
   }
   return task_message_send(client->fd, question) && task_message_receive(client->fd, answer) &&

@@ -29,5 +29,9 @@ bool task_client_ask(const struct task_client *client, const struct task_message
 _Noreturn void task_client_wait_for_end(void);
 /* Prints the runner's error and returns the exit code. */
 int task_client_refused(const char *name, const struct task_message *answer);
+/* Reports that the step has failed without an attempt. */
+void task_client_report_unstarted(const struct task_client *client, int code, const char *why);
+/* Reports a usage error in the same way, if there is a runner. Returns `code`. */
+int task_client_report_usage(const struct cli *cli, int code);
 
 #endif

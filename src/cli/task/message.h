@@ -9,6 +9,7 @@
 #include "cli/cli.h"
 
 enum { TASK_TEXTS_MAX = 64 * 1024, TASK_BYTES_MAX = 16 << 20 };
+enum { TASK_TRY_LATER = 75 };  /* the exit code of a step that lacked the resources to start */
 enum { TASK_IS_TO_END = 143 }; /* the exit code of a step that may not start, as after SIGTERM */
 
 /* Initialize to zero, and free with task_message_fini. */

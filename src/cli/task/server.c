@@ -8,9 +8,11 @@
 #include "base/os/wakeup.h"
 #include "cli/args.h"
 #include "cli/folder.h"
+#include "cli/output/out.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -18,7 +20,7 @@
 /* ---- tasks ---- */
 
 void task_begin(struct task *task, struct task_server *server, struct ff_job *job,
-                const struct child *child) {
+                struct child *child) {
   *task = (struct task){.server = server, .job = job, .child = child};
   pthread_mutex_init(&task->steps_lock, NULL);
   pthread_mutex_lock(&server->lock);
@@ -63,16 +65,6 @@ void task_end(struct task *task) {
   pthread_mutex_destroy(&task->steps_lock);
 }
 
-bool task_has_failed(const struct task *task, int code) {
-  return code > 0 && code < 256 && task->failed[code];
-}
-
-const char *task_lost_step_warning(const struct task *task) {
-  if (!task->lost_step || task->child->ending) return NULL;
-  return "warning: a running step was killed, so its result wasn't saved and a retry repeats it. "
-         "To let background steps finish, start the script with `trap wait EXIT`";
-}
-
 /* ---- calls ---- */
 
 static bool find_task(struct task_call *call, uint64_t number) {
@@ -81,11 +73,14 @@ static bool find_task(struct task_call *call, uint64_t number) {
   struct task *task = server->tasks;
   while (task && task->number != number) task = task->next;
   call->task = task;
+  if (task) task->child->awaited_count++;
   pthread_mutex_unlock(&server->lock);
   return task != NULL;
 }
 
-static void drop_unstarted_step(struct task_call *call) {
+static void drop_unstarted_step(struct task_call *call, const struct task_message *asked) {
+  int code = (int)task_message_number(asked, "exit");
+  task_note_failure(call, code, code != TASK_TRY_LATER, task_message_text(asked, "why"));
   pthread_mutex_lock(&call->server->lock);
   call->runs = false;
   pthread_mutex_unlock(&call->server->lock);
@@ -94,12 +89,16 @@ static void drop_unstarted_step(struct task_call *call) {
 static void take_message(struct task_call *call, const struct task_message *asked,
                          struct task_message *answer) {
   const char *what = task_message_text(asked, "ask");
+  if (!call->task) {
+    cli_line(ff_text(task_message_text(asked, "name")), call->name, sizeof call->name);
+    call->may_fail = task_message_number(asked, "may_fail");
+  }
   if (!call->task && !find_task(call, (uint64_t)task_message_number(asked, "task")))
     task_message_add(answer, "state", "gone");
   else if (strcmp(what, "step") == 0) task_step_begin(call, asked, answer);
   else if (strcmp(what, "retry") == 0 && call->runs) task_step_retry(call, answer);
   else if (strcmp(what, "end") == 0 && call->runs) task_step_end(call, asked, answer);
-  else if (strcmp(what, "not_started") == 0) drop_unstarted_step(call);
+  else if (strcmp(what, "not_started") == 0) drop_unstarted_step(call, asked);
   else if (strcmp(what, "wait") == 0) task_wait(call, asked, answer);
   else {
     task_message_add(answer, "state", "refused");
@@ -128,12 +127,15 @@ static void *serve(void *user) {
     task_message_fini(&asked);
     task_message_fini(&answered);
   }
-  if (call->runs) note_cut_step(call); /* only this thread changes `runs` */
+  if (call->runs) { /* only this thread changes `runs` */
+    note_cut_step(call);
+    task_note_failure(call, 128 + SIGKILL, false, "it was killed before its result was saved");
+  }
   pthread_mutex_lock(&server->lock);
   struct task_call **at = &server->calls;
   while (*at != call) at = &(*at)->next;
   *at = call->next;
-  if (call->runs) call->task->lost_step = true;
+  if (call->task) call->task->child->awaited_count--;
   close(call->fd);
   free(call);
   pthread_cond_broadcast(&server->idle);

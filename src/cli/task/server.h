@@ -26,18 +26,26 @@ struct task_server {
   struct task_call *calls;
 };
 
+/* The first step that failed, was rejected or was killed without --may-fail. */
+struct task_failure {
+  int code;      /* its exit code; 0 = there is none */
+  bool is_final; /* a retry of the command would fail in the same way */
+  char name[FF_STEP_NAME_MAX + 1];
+  char reason[600];
+};
+
 /* A task's command. This object exists from before the command starts until after it exits. */
 struct task {
   struct task *next;
   struct task_server *server;
   struct ff_job *job;
-  const struct child *child;
+  struct child *child;
   uint64_t number;
   pthread_mutex_t steps_lock; /* guards the job's steps, which are not thread-safe */
   /* Under the server's lock: */
   bool failed[256]; /* exit codes of permanently failed steps */
   bool cut_step;    /* after the command was asked to stop, a step or wait ended without an outcome */
-  bool lost_step;   /* the process of a step ended before its result was saved */
+  struct task_failure failure;
   bool ended;       /* the command has exited */
   bool waits;       /* a call is deciding whether to end the invocation */
   char *question;   /* the pending question, or NULL; the caller frees it */
@@ -51,15 +59,19 @@ void task_server_start(struct task_server *server);
 void task_server_fini(struct task_server *server);
 
 void task_begin(struct task *task, struct task_server *server, struct ff_job *job,
-                const struct child *child);
+                struct child *child);
 /* Adds the variables that the command needs for requests. Call before child_environment_inherit. */
 void task_set_environment(const struct task *task, struct child_environment *environment);
 /* Call after the command exits. On return, none of its requests is in progress. The task's fields stay valid. */
 void task_end(struct task *task);
-/* Whether a step has failed permanently with this exit code, in which case retrying the command is pointless. */
-bool task_has_failed(const struct task *task, int code);
-/* After task_end: a warning if the command exited on its own and a step was killed, or NULL. */
-const char *task_lost_step_warning(const struct task *task);
+
+/* After task_end: applies the outcomes of the steps to the command's status from waitpid. */
+struct task_verdict {
+  int status;
+  bool is_final;      /* retrying the command is pointless */
+  const char *reason; /* set if a step has replaced a status of 0 */
+};
+struct task_verdict task_apply_steps(const struct task *task, int status);
 
 /* ---- step.c ---- */
 
@@ -75,15 +87,13 @@ struct task_call {
   struct ff_step_run *step;
   char name[FF_STEP_NAME_MAX + 1];
   bool is_nested; /* in another step */
+  bool may_fail;
   int64_t retries;
 };
 
 /* Returns true if the requested step is unfinished. Otherwise, fills in the response. */
 bool task_step_open(struct task_call *call, enum ff_step_kind kind,
                     const struct task_message *asked, struct task_message *answer);
-/* Whether a new step may start. If not, the response reports that the run must stop. */
-bool task_step_may_begin(const struct task_call *call, const struct task_message *asked,
-                         struct task_message *answer);
 /* Responds with the outcome of a finished step. */
 void task_step_reply_saved(struct task_call *call, const struct task_message *asked,
                            struct task_message *answer);
@@ -93,6 +103,16 @@ void task_step_begin(struct task_call *call, const struct task_message *asked,
 void task_step_retry(struct task_call *call, struct task_message *answer);
 void task_step_end(struct task_call *call, const struct task_message *asked,
                    struct task_message *answer);
+
+/* ---- failure.c ---- */
+
+/* Stops later steps and fails the run, unless the call's step may fail. */
+void task_note_failure(const struct task_call *call, int code, bool is_final, const char *reason);
+/* Responds that the call's step is invalid, which counts as its failure. */
+void task_reject_step(const struct task_call *call, const char *why, struct task_message *answer);
+/* Whether a new step or wait may start. If not, fills in the response. */
+bool task_step_may_begin(const struct task_call *call, const struct task_message *asked,
+                         struct task_message *answer);
 
 /* ---- wait.c ---- */
 

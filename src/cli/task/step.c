@@ -24,7 +24,6 @@ static void stop_running(struct task_call *call) {
   pthread_mutex_unlock(&call->server->lock);
 }
 
-/* The next attempt would be rejected too, so a command that exits with this code is not retried. */
 static void handle_error(struct task_call *call, enum ff_rc rc, const struct ff_error *error,
                          struct task_message *answer) {
   char why[400];
@@ -33,13 +32,10 @@ static void handle_error(struct task_call *call, enum ff_rc rc, const struct ff_
     reply_gone(answer);
     return;
   }
-  pthread_mutex_lock(&call->server->lock);
-  call->task->failed[CLI_USAGE] = true;
-  pthread_mutex_unlock(&call->server->lock);
   snprintf(why, sizeof why, "%s: %s%s%s", ff_code_name(error->code), error->field,
            error->field[0] && error->detail[0] ? ": " : "", error->detail);
-  task_message_add(answer, "state", "refused");
-  task_message_add(answer, "why", why);
+  stop_running(call);
+  task_reject_step(call, why, answer);
 }
 
 /* A failure's exit code is stored in its type, as it is for a whole command. */
@@ -54,16 +50,25 @@ static int exit_of(const struct ff_step_run *step, bool is_question) {
                                                                                        : 1;
 }
 
+/* 0.6.0 saved exit codes without details, and let scripts continue after them. */
+static bool predates_may_fail(const struct ff_step_run *step) {
+  struct concurrent_state state = concurrent_step_state(step);
+  return !state.has_failure_details && text_starts_with(state.failure_type, "exit_");
+}
+
 static void reply_outcome(struct task_call *call, bool is_question, struct task_message *answer) {
   char reason[1024];
   int code = exit_of(call->step, is_question);
+  cli_line(ff_text(call->step->failure), reason, sizeof reason);
+  if (call->step->failure && !predates_may_fail(call->step))
+    task_note_failure(call, code, true, reason);
   pthread_mutex_lock(&call->server->lock);
   if (call->step->failure) call->task->failed[code] = true;
   call->runs = false;
   pthread_mutex_unlock(&call->server->lock);
   task_message_add(answer, "state", "kept");
   task_message_add_number(answer, "exit", code);
-  task_message_add(answer, "why", cli_line(ff_text(call->step->failure), reason, sizeof reason));
+  task_message_add(answer, "why", reason);
 }
 
 /* A history omits the output of a failed step. */
@@ -74,7 +79,7 @@ void task_step_reply_saved(struct task_call *call, const struct task_message *as
   enum ff_rc rc = FF_OK;
   if (call->step->failure) {
     pthread_mutex_lock(&call->task->steps_lock);
-    rc = ff_job_read_step(call->task->job, ff_text(call->name),
+    rc = ff_job_read_step(call->task->job, ff_text(task_message_text(asked, "name")),
                           ff_text(task_message_text(asked, "key")), &failed, &error);
     pthread_mutex_unlock(&call->task->steps_lock);
   }
@@ -95,7 +100,6 @@ bool task_step_open(struct task_call *call, enum ff_step_kind kind,
                     const struct task_message *asked, struct task_message *answer) {
   struct ff_str name = ff_text(task_message_text(asked, "name"));
   struct ff_error error;
-  cli_str(name, call->name, sizeof call->name);
   pthread_mutex_lock(&call->task->steps_lock);
   enum ff_rc rc = concurrent_step_open(
       call->task->job, name, ff_text(task_message_text(asked, "key")), kind, &call->step, &error);
@@ -104,19 +108,6 @@ bool task_step_open(struct task_call *call, enum ff_step_kind kind,
   else if (concurrent_step_state(call->step).is_finished)
     task_step_reply_saved(call, asked, answer);
   else return true;
-  return false;
-}
-
-bool task_step_may_begin(const struct task_call *call, const struct task_message *asked,
-                         struct task_message *answer) {
-  const char *reason = ff_job_cancel_asked(call->task->job);
-  char why[400];
-  if (!reason || task_message_number(asked, "cleanup")) return true;
-  snprintf(why, sizeof why,
-           "the run is being cancelled, so only steps with --cleanup can start: %s", reason);
-  task_message_add(answer, "state", "refused");
-  task_message_add(answer, "why", why);
-  task_message_add_number(answer, "exit", TASK_IS_TO_END);
   return false;
 }
 
@@ -200,11 +191,13 @@ static uint64_t backoff_ms(const struct ff_step_run *step) {
 static enum ff_rc save_attempt(struct task_call *call, const struct task_message *asked,
                                bool *has_lost_output, struct ff_error *error) {
   int code = (int)task_message_number(asked, "exit");
-  char type[32], message[400];
+  char type[32], message[400], details[32];
+  snprintf(details, sizeof details, "{\"exit_code\":%d}", code);
   snprintf(type, sizeof type, "exit_%d", code ? code : 1);
   snprintf(message, sizeof message, "exit %d", code);
   struct concurrent_failure failure = {.type = ff_text(type),
                                        .message = ff_text(message),
+                                       .details = ff_text(details),
                                        .output = {asked->size ? asked->bytes : "", asked->size},
                                        .retries = (uint32_t)call->retries,
                                        .backoff_ms = backoff_ms(call->step)};

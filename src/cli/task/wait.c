@@ -12,11 +12,6 @@
 
 enum { LOOK_MS = 20, QUESTION_MAX = 4096 };
 
-static void reply_error(struct task_message *answer, const char *why) {
-  task_message_add(answer, "state", "refused");
-  task_message_add(answer, "why", why);
-}
-
 /* Call with the lock held. */
 static bool task_has_running_step(const struct task_call *call) {
   const struct task_call *other = call->server->calls;
@@ -93,13 +88,14 @@ void task_wait(struct task_call *call, const struct task_message *asked,
   const char *question = task_message_text(asked, "question");
   int64_t length = task_message_number(asked, "wait_ms"), began = cli_monotonic_ms();
   if (strlen(question) > QUESTION_MAX || !cli_is_text(question, strlen(question))) {
-    reply_error(answer, "the question must be UTF-8 text of at most 4096 bytes");
+    task_reject_step(call, "the question must be UTF-8 text of at most 4096 bytes", answer);
     return;
   }
   if (task_is_within_step(call, asked)) { /* waiting for that step to finish would deadlock */
-    reply_error(answer,
-                "cannot wait inside ff step, because waiting suspends the whole run; move the wait "
-                "before or after that step");
+    task_reject_step(call,
+                     "cannot wait inside ff step, because waiting suspends the whole run; move the "
+                     "wait before or after that step",
+                     answer);
     return;
   }
   bool has_signal = task_message_number(asked, "signal");
@@ -111,8 +107,13 @@ void task_wait(struct task_call *call, const struct task_message *asked,
     task_message_add(answer, "state", "gone");
     return;
   }
+  /* A step that was still running may have failed. */
+  if (may_suspend && !task_step_may_begin(call, asked, answer)) {
+    task_end_wait(call, true, "");
+    return;
+  }
   int64_t left = length - (cli_monotonic_ms() - began);
-  args.name = ff_text(call->name);
+  args.name = ff_text(task_message_text(asked, "name"));
   args.key = ff_text(task_message_text(asked, "key"));
   if (has_signal) args.signal = args.name;
   args.question = ff_text(question);

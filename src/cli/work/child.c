@@ -196,8 +196,8 @@ static void say_end(struct command *c, int status) {
       cli_note(c->work->cli, "%s %s", ff_job_task(c->job)->execution_id.text, c->task.question);
     return;
   }
-  const char *warning = task_lost_step_warning(&c->task);
-  if (warning) cli_note(c->work->cli, "%s %s", ff_job_task(c->job)->execution_id.text, warning);
+  struct task_verdict verdict = task_apply_steps(&c->task, status);
+  status = verdict.status;
   char category[32], last[512] = "";
   bool signalled = WIFSIGNALED(status);
   int number = signalled ? WTERMSIG(status) : WEXITSTATUS(status);
@@ -222,9 +222,11 @@ static void say_end(struct command *c, int status) {
   } else if (ff_job_cancel_asked(c->job)) {
     ff_job_cancel(c->job, ff_job_cancel_asked(c->job));
   } else {
-    bool final = !signalled && (run_exit_is_final(number) || task_has_failed(&c->task, number));
+    bool final = !signalled && (run_exit_is_final(number) || verdict.is_final);
     snprintf(category, sizeof category, signalled ? "signal_%d" : "exit_%d", number);
-    run_last_line(c->said, c->said_len, last);
+    const char *cause = c->child.had_leftovers ? CHILD_LEFTOVER_REASON : verdict.reason;
+    if (cause) cli_line(ff_text(cause), last, sizeof last);
+    else run_last_line(c->said, c->said_len, last);
     ff_job_fail(c->job, final ? FF_failure_class_permanent : FF_failure_class_transient, category,
                 "%s %d%s%s", signalled ? "signal" : "exit", number, *last ? ": " : "", last);
   }

@@ -21,14 +21,6 @@ expect 1 run erased.txt -j 1 -o json
 unset FF_URL
 has out 'its run was deleted'
 
-# A script that exits during a background step gets a warning, unless it waits for the step.
-echo 'ff step a -- sh -c "touch busy; sleep 600" & until test -e busy; do sleep 0.1; done' >killed.txt
-expect 1 run killed.txt --url "sqlite:$work/killed.db"
-has err 'a running step was killed'
-echo 'trap wait EXIT; ff step a -- ./missing; ff step b -- false; ff step c -- sleep 0.2 & exit 64' >waited.txt
-expect 1 run waited.txt --url "sqlite:$work/killed.db"
-hasnt err 'a running step was killed'
-
 # The summary has the outcome of a line that was retried while the file was running.
 cat >retry.txt <<'JOBS'
 {"command": "test -e fixed", "priority": 2}
@@ -38,7 +30,7 @@ JOBS
 expect 0 run retry.txt -j 1 --retries 0
 
 # The suggested retry starts at the step that ended the script.
-echo 'ff step optional -- false; ff step pay -- true; ff step mail -- false' >handled.txt
+echo 'ff step optional --may-fail -- false; ff step pay -- true; ff step mail -- false' >handled.txt
 expect 1 run handled.txt
 expect 1 run handled.txt --retry-failed
 has err '--from mail'

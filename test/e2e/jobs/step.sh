@@ -8,7 +8,6 @@ effects() { equal "$(grep -c "^$1" effects)" "$2" "effects of $1"; }
 
 # The runner is killed between two steps. The next run resumes after the saved steps.
 cat >order.sh <<'EOF'
-set -e
 id=$(ff step order -- sh -c 'echo order >>effects; echo 4711')
 ff step pay -- sh -c 'echo "pay $1 $FF_STEP_KEY" >>effects; echo paid' pay "$id"
 [ -e go ] || { touch reached; sleep 600; }
@@ -51,7 +50,7 @@ expect 3 steps '{fp:7}:550e8400-e29b-41d4-a716-446655440000'
 # exit code.
 cat >fails.sh <<'EOF'
 value=$(ff step flaky --retries 1 -- sh -c 'echo flaky >>effects; echo value; [ -e once ] || { touch once; exit 3; }')
-bad=$(ff step bad --retries 0 -- sh -c 'echo bad >>effects; echo half; [ -e mended ] || exit 7')
+bad=$(ff step bad --retries 0 --may-fail -- sh -c 'echo bad >>effects; echo half; [ -e mended ] || exit 7')
 code=$?
 [ -e again ] || { touch again; exit 1; }
 echo "$value/$bad/$code"
@@ -76,7 +75,7 @@ effects bad 2
 
 # If more steps ran after a failed step, the user must choose what happens to them.
 cat >behind.sh <<'EOF'
-ff step broken --retries 0 -- sh -c 'echo broken >>effects; [ -e whole ] || exit 7'
+ff step broken --may-fail -- sh -c 'echo broken >>effects; [ -e whole ] || exit 7'
 code=$?
 ff step refund -- sh -c 'echo refund >>effects'
 exit $code
@@ -101,7 +100,7 @@ for i in 1 2 3; do
 done
 wait
 for i in 1 2 3; do head -c 300000 /bin/sh | cmp - part.$i.$FF_ATTEMPT || exit 65; done
-ff step much -- sh -c 'echo much >>effects; head -c 16777217 /dev/zero' >much.$FF_ATTEMPT 2>much.err
+ff step much --may-fail -- sh -c 'echo much >>effects; head -c 16777217 /dev/zero' >much.$FF_ATTEMPT 2>much.err
 [ $? = 1 ] || exit 66
 grep -q 'exceeds the limit of 16777216 bytes' much.err || exit 67
 ff step most -- head -c 16777216 /dev/zero | wc -c
@@ -129,7 +128,7 @@ wait $runner || fail "ff run ended with $?"
 long=$(printf '%0129d' 0)
 cat >refused.sh <<EOF
 printf 'a line' | ff step reads --stdin -- cat
-run() { ff step "\$@" -- sh -c 'echo refused >>effects' 2>said; echo "\$?:\$(wc -l <said):\$(cat said)"; }
+run() { ff step "\$@" --may-fail -- sh -c 'echo refused >>effects' 2>said; echo "\$?:\$(wc -l <said):\$(cat said)"; }
 run ''
 run $long
 run name --key $long$long

@@ -37,13 +37,13 @@ has late.err 'already answered or has timed out'
 has received plain
 
 # A wait inside of a step could never end.
-line inside 0 <<'EOT'
+line inside 1 <<'EOT'
 for wait in 'sleep z 1s' 'ask q Why?' 'receive r'; do
-  ff step "$wait" --retries 0 -- ff $wait
+  ff step "$wait" --cleanup -- ff $wait
   echo "code $?"
 done
 EOT
-expect 0 result "$id"
+expect 0 logs "$id"
 equal "$(grep -c 'cannot wait inside ff step' out) $(grep -c 'code 2' out)" '3 3'
 
 # A timeout doesn't use one of the run's retries. By default, a step has as many retries as the run.
@@ -58,13 +58,13 @@ equal "$(lines tries)" 1 tries
 
 # A step does not inherit the retries of its run, so a script can use its exit code as a condition.
 line fallback 0 --retries 2 <<'EOT'
-ff step primary -- sh -c 'echo primary >>calls; exit 1' || echo fallback >>calls
+ff step primary --may-fail -- sh -c 'echo primary >>calls; exit 1' || echo fallback >>calls
 EOT
 equal "$(xargs <calls)" 'primary fallback' calls
 
 # The suggested replay command works, including for a step with a key.
 line keyed 1 --retries 0 <<'EOT'
-ff step mail --key "ann's" -- test -e whole
+ff step mail --key "ann's" --may-fail -- test -e whole
 code=$?
 ff step refund -- true
 exit $code
