@@ -11,31 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { DRAIN_MS = 30000, LOOK_MS = 500, RESTART_MS = 5000, TRIES = 3 };
+enum { DRAIN_MS = 30000 };
 
-/* What the runtime complains of may be that the process which owns the file has ended. */
 static void hear_runtime(void *user, enum ff_log_level level, const char *message) {
-  struct work *work = user;
-  int64_t never = 0;
+  (void)user;
   if (level > FF_LOG_WARN) return;
   char *clean = cli_clean_copy(message);
   fprintf(stderr, "ff: %s\n", clean);
   free(clean);
-  atomic_compare_exchange_strong(&work->failed_at, &never, cli_monotonic_ms());
-}
-
-/* Then one of those that came to it owns the file next, and the others come to that one; our own calls do so, too. A
- * server that is only restarted comes first. Whoever owns the file may be a verb that is done in a moment: it is tried
- * again. */
-static void look_after_owner(struct work *work) {
-  struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
-  int64_t failed_at = atomic_load(&work->failed_at);
-  options.share = true;
-  if (!work->cli->joined || work->owner || !failed_at) return;
-  if (cli_monotonic_ms() - failed_at < RESTART_MS) return;
-  if (ff_open(work->cli->url, &options, &work->owner, NULL) != FF_OK) work->owner = NULL;
-  if (!work->owner) work->tries = (work->tries + 1) % TRIES;
-  atomic_store(&work->failed_at, !work->owner && work->tries ? cli_monotonic_ms() : 0);
 }
 
 /* The first signal lets what is under way finish for a while, the second tells commands to end, the third kills. */
@@ -44,9 +27,7 @@ static void wait_for_end(struct work *work) {
   int64_t end_at = INT64_MAX;
   while (!atomic_load(&runner->over)) {
     int64_t left = end_at == INT64_MAX ? DRAIN_MS : end_at - cli_monotonic_ms();
-    if (work->cli->joined && !work->owner && left > LOOK_MS) left = LOOK_MS;
     bool told = runner_await_signal(left > 0 ? left : 0);
-    if (!told) look_after_owner(work);
     if (told && end_at == INT64_MAX) {
       end_at = cli_monotonic_ms() + DRAIN_MS;
       runtime_set_step_grace(runner->runtime, DRAIN_MS);
@@ -63,7 +44,6 @@ static int work_on(struct work *work, const struct ff_runtime_options *options) 
   struct ff_str lane = options->lane_ids.items[0];
   struct ff_runtime_options heard = *options;
   heard.log = hear_runtime;
-  heard.log_user = work;
   if (runner_start(&work->runner, work->cli->engine, &heard, work_handle, work, &error) != FF_OK)
     return cli_fail(work->cli, &error);
   cli_note(work->cli, "working on %.*s%s, concurrency %u; press Ctrl-C to stop",
@@ -113,7 +93,6 @@ static int run_with(struct cli *cli, struct ff_runtime_options *options, char **
   runner_fini(&work.runner);
   guard_stop(&work.guard);
   cli_close(cli);
-  ff_close(work.owner);
   return code;
 }
 

@@ -12,9 +12,6 @@ struct work {
   bool raw;       /* pass the command's standard error to a terminal unfiltered */
   struct guard guard;
   struct runner runner;
-  struct ff_engine *owner;   /* of the file, once the process that had it has ended; else NULL */
-  _Atomic int64_t failed_at; /* monotonic ms: since then calls have failed; 0 = they have not */
-  int tries;                 /* to own it */
 };
 
 /* What the command of one task has said on descriptor 3. */
