@@ -22,12 +22,12 @@ static const struct named_limit *fetch_limit(struct oracle *o, struct ff_str nam
   return get.record;
 }
 
-/* Defining such a limit wakes the steps that wait for it. */
+/* Defining such a limit wakes the steps that wait for it. A new pattern does so when it is settled. */
 static bool is_undefined(struct oracle *o, const struct named_limit *l) {
   if (l->defined_at || memchr(l->name.ptr, ':', l->name.len)) return false;
   const struct named_limit *pattern =
       fetch_limit(o, arena_printf(&o->arena, TEXT_FMT ":*", TEXT_ARG(l->name)));
-  return !pattern || !pattern->defined_at;
+  return !pattern || !pattern->defined_at || pattern->next_due_at;
 }
 
 static bool limit_will_look(struct oracle *o, struct ff_str name) {
