@@ -1,6 +1,6 @@
 #!/bin/sh
 # An edited flow repeats only the changed steps and those that depend on them (CL-43).
-# shellcheck disable=SC2016
+# shellcheck disable=SC2015,SC2016,SC2119
 # shellcheck source=lib.inc
 . "$(dirname "$0")/lib.inc"
 

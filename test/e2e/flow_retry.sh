@@ -1,6 +1,6 @@
 #!/bin/sh
 # Retrying a failed step revives the steps after it, whichever client retries it (FL-10).
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016,SC2119
 # shellcheck source=lib.inc
 . "$(dirname "$0")/lib.inc"
 start_server

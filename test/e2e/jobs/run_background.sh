@@ -1,6 +1,6 @@
 #!/bin/sh
 # No command completes if one of its background processes was killed unfinished (CL-42).
-# shellcheck disable=SC2016
+# shellcheck disable=SC2015,SC2016
 # shellcheck source=../lib.inc
 . "$(dirname "$0")/../lib.inc"
 
