@@ -27,7 +27,7 @@ exit 78
 {"command": "kill -9 $$", "retries": 0}
 {"command": "sleep 30", "timeout": 0.3, "retries": 0}
 test "$FF_ATTEMPT" = 1
-{"command": "sleep 30 & echo left one behind"}
+{"command": "sleep 0.1 & echo left one behind"}
 no-such-program-at-all
 cat; echo "stdin is empty: $?"
 -x
