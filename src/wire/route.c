@@ -14,8 +14,9 @@ size_t route_limit_bytes(enum route_limit limit) {
   return bytes[limit];
 }
 
-/* Is an input, a result or the payload of a signal among these fields? */
+/* Is an input, a result, the payload of a signal or a worker's command among these fields? */
 static bool carries_value(const struct ff_struct *s) {
+  if (values_field(s, TEXT_LIT("commands"))) return true;
   for (uint32_t i = 0; i < s->field_count; i++) {
     const struct ff_field *f = &s->fields[i];
     bool is_bytes = f->type == FF_FIELD_BYTES;
