@@ -213,7 +213,9 @@ void execution_move(struct tx *tx, struct execution *x, struct execution_vector 
 
 enum ff_rc execution_load(struct tx *tx, struct exec_id id, const struct execution **out,
                           struct ff_error *e) {
-  struct execution key = {.partition = id.partition, .id = id.uuid};
+  struct execution key; /* a lookup reads only the key fields, and zeroing the rest costs more than the lookup */
+  key.partition = id.partition;
+  key.id = id.uuid;
   TRY(tx_get_execution(tx, &key, out));
   if (*out && (*out)->erasing) *out = NULL;
   if (*out) return FF_OK;
