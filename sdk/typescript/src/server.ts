@@ -46,7 +46,9 @@ export class Server implements Transport {
     settings: NodeJS.ProcessEnv = {},
     private readonly identity?: ClientCertificate,
   ) {
-    if (typeof store !== "string" || !store) throw new BadValue("store", "it is missing", "pass a file name or a URL");
+    if (typeof store !== "string" || !store) {
+      throw new BadValue("store", "it is missing or empty", "pass a file name or a URL");
+    }
     if (identity && !/^https:/i.test(store)) {
       throw new BadValue("clientCertificate", "the store is not an https:// URL", "remove this option");
     }
