@@ -292,8 +292,8 @@ static bool is_json(const char *name) {
   return len > 5 && strcmp(name + len - 5, ".json") == 0;
 }
 
-int flow_file_load(struct cli *cli, const char *name, const char *key, struct interpreter *shell,
-                   struct run_file *file, struct flow_plan *plan) {
+int flow_file_load(struct cli *cli, const char *name, const char *key, struct run_file *file,
+                   struct flow_plan *plan) {
   *file = (struct run_file){.name = name};
   int code = run_file_resolve(cli, name, &file->path);
   if (code != CLI_OK) return code;
@@ -305,7 +305,7 @@ int flow_file_load(struct cli *cli, const char *name, const char *key, struct in
   file->hash = run_hash(file->data, file->size);
   const char *problem = text_file_decode(&file->data, &file->size);
   if (problem) return cli_error(CLI_USAGE, "config: cannot read %s: %s", name, problem);
-  struct run_reader reader = {.file = file, .text = file->data, .len = file->size, .shell = shell};
+  struct run_reader reader = {.file = file, .text = file->data, .len = file->size};
   flow_file_read(&reader, is_json(name), plan);
   return run_reader_end(&reader);
 }

@@ -55,8 +55,8 @@ static inline size_t flow_needed_count(const struct flow_step *step) {
 
 /* Reads and checks the whole file: file->jobs become the members of the flow. As run_file_load. `key` as
  * below: flows that are to run beside each other share no lane. */
-int flow_file_load(struct cli *cli, const char *name, const char *key, struct interpreter *shell,
-                   struct run_file *file, struct flow_plan *plan);
+int flow_file_load(struct cli *cli, const char *name, const char *key, struct run_file *file,
+                   struct flow_plan *plan);
 /* The same for file->data, which is JSON or YAML; what is wrong is counted in the reader. */
 void flow_file_read(struct run_reader *reader, bool json, struct flow_plan *plan);
 

@@ -47,7 +47,7 @@ static int show_dry_run(struct run *run) {
 
 int cli_flow_run(struct run *run, const char *file, bool dry_run) {
   struct flow_plan plan;
-  int code = flow_file_load(run->cli, file, run->flow_key, NULL, &run->file, &plan);
+  int code = flow_file_load(run->cli, file, run->flow_key, &run->file, &plan);
   if (code != CLI_OK) return code;
   run->plan = &plan;
   code = dry_run ? show_dry_run(run) : check_capabilities(run, &plan);
@@ -64,7 +64,7 @@ static int show_file(struct cli *cli, const char *name, const char *key, bool wa
   struct flow_plan plan;
   struct run run = {.cli = cli, .plan = &plan, .flow_key = key};
   struct flow_versions versions;
-  int code = flow_file_load(cli, name, key, NULL, &run.file, &plan);
+  int code = flow_file_load(cli, name, key, &run.file, &plan);
   if (code == CLI_OK) {
     code = has_store(cli) ? cli_open(cli, watch ? CLI_WATCH : CLI_READ) : CLI_MISSING;
     if (code == CLI_OK) code = flow_versions_find(&run, &versions);

@@ -189,6 +189,15 @@ static bool link_program(const struct task_server *server) {
   char program[4096], link[sizeof server->folder + 8];
   if (!os_executable_path(program, sizeof program)) return false;
   snprintf(link, sizeof link, "%s/ff", server->folder);
+#ifdef FF_LAUNCHER_FROM_BIN /* step/launcher.c starts faster. In a build directory, it is next to ff. */
+  static const char *const folders[] = {".", FF_LAUNCHER_FROM_BIN};
+  for (size_t i = 0; strcmp(strrchr(program, '/'), "/ff") == 0 && i < CLI_COUNT(folders); i++) {
+    char launcher[2 * sizeof program];
+    snprintf(launcher, sizeof launcher, "%.*s%s/ff-step", (int)strlen(program) - 2, program,
+             folders[i]);
+    if (access(launcher, X_OK) == 0) return symlink(launcher, link) == 0;
+  }
+#endif
   return symlink(program, link) == 0;
 }
 
