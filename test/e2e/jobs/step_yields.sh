@@ -63,3 +63,12 @@ id=$(cat out)
 expect 0 wait "$id" --timeout 60s
 expect 0 call get_execution_result "execution_id=$id"
 hasnt out '"json"'
+
+# The worker claims the runs of a batch task one by one, so none is leased without being executed.
+expect 0 call register_tasks '{"worker_instance_id":"w","liveness_ttl_ms":600000,"tasks":[{"name":"pair","batch_size":2}]}'
+for key in left right; do expect 0 submit pair --key $key; done
+expect 0 work pair --exit-when-idle 1s -- true
+for key in left right; do
+  expect 0 state $key
+  has out completed
+done
