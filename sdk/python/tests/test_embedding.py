@@ -80,3 +80,20 @@ with app.worker() as worker:
     print(worker.wait())
 """
     assert start(program).communicate(timeout=30)[0] == "True\n"
+
+
+def test_a_daemon_keeps_the_files_that_reuse_closed_descriptors(start: Start) -> None:
+    program = """
+import os, time
+from flowfabric import App
+app = App("shop.db")
+app.count_runs()
+app.client.close()
+os.closerange(3, 100)
+files = [os.open("own", os.O_CREAT) for _ in range(8)]
+while os.path.exists("shop.db.sock"):
+    time.sleep(0.01)
+app.count_runs()
+print(all(os.path.samestat(os.fstat(file), os.stat("own")) for file in files))
+"""
+    assert start(program).communicate()[0] == "True\n"

@@ -1,5 +1,6 @@
 """The embedded server of a file or a database. `ff-server --join` parses the URL, and finds or starts the server."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -66,7 +67,7 @@ class Joined:
                 self.name, self._terms = read_address(line, b"" if line else process.stderr.readline())
             if "file" in self._terms and not self._is_in_memory:
                 # Holding the joiner's lock lets it exit, so that the application has no child that it didn't start.
-                close_joiner, leave = leave, weakref.finalize(self, os.close, lock_users(self._terms["file"]))
+                close_joiner, leave = leave, weakref.finalize(self, lock_users(self._terms["file"]))
                 close_joiner()
                 process.wait()
         except BaseException:
@@ -90,13 +91,21 @@ class Joined:
         return process
 
 
-def lock_users(base: str) -> int:
+def lock_users(base: str) -> Callable[[], None]:
+    """Returns a function that releases the lock."""
     assert sys.platform != "win32"
     import fcntl
 
     users = os.open(f"{base}.users", os.O_RDWR | os.O_CLOEXEC)
     fcntl.flock(users, fcntl.LOCK_SH)
-    return users
+    identity = os.fstat(users)
+
+    def release() -> None:
+        with contextlib.suppress(OSError):  # a daemon closes all descriptors, and its own files then get their numbers
+            if os.path.samestat(os.fstat(users), identity):
+                os.close(users)
+
+    return release
 
 
 def read_address(line: bytes, complaint: bytes) -> tuple[str, dict[str, str]]:
