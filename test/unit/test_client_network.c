@@ -141,7 +141,6 @@ static void proxy_variables(void **state) {
 int main(void) {
   const struct CMUnitTest tests[] = {
       cmocka_unit_test(temporary_failures_are_retried_where_that_is_safe),
-      cmocka_unit_test(opening_retries_and_keeps_a_path_prefix),
-      cmocka_unit_test(proxy_variables)};
+      cmocka_unit_test(opening_retries_and_keeps_a_path_prefix), cmocka_unit_test(proxy_variables)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

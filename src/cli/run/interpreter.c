@@ -129,12 +129,11 @@ bool interpreter_check(struct interpreter *shell, struct run_reader *reader, str
     char shown[48];
     if (!span.len || has_feature(shell, which)) continue;
     if (tests_for_bash(command)) break;
-    run_wrong(
-        reader, offset_in_source(reader, offset, command, span),
-        "\"%s\" needs bash, and %s would %s; %s, or %s",
-        cli_line((struct ff_str){command.ptr + span.at, span.len}, shown, sizeof shown),
-        shell->path, rule->effect, shell->remedy ? shell->remedy : "use --shell bash",
-        rule->rewrite);
+    run_wrong(reader, offset_in_source(reader, offset, command, span),
+              "\"%s\" needs bash, and %s would %s; %s, or %s",
+              cli_line((struct ff_str){command.ptr + span.at, span.len}, shown, sizeof shown),
+              shell->path, rule->effect, shell->remedy ? shell->remedy : "use --shell bash",
+              rule->rewrite);
   }
   return reader->errors == errors;
 }

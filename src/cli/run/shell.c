@@ -22,8 +22,8 @@ struct shell {
   const char *text;
   size_t len, at;
   unsigned depth;
-  bool lenient;  /* the end of the text closes here-documents */
-  bool dangling; /* the text ends in a backslash that joins lines */
+  bool lenient;          /* the end of the text closes here-documents */
+  bool dangling;         /* the text ends in a backslash that joins lines */
   bool is_in_background; /* the last token was `&` */
   struct document documents[DOCUMENTS_MAX];
   size_t document_count;
