@@ -92,7 +92,6 @@ struct cli {
   struct ff_engine *engine;
   bool read_only; /* the engine was opened with mode=ro */
   bool owner_hangs; /* who owns the file does not answer */
-  bool joined;      /* the engine is that of the process which owns the file */
   const char *looked_into; /* several stores, when an id was in none of them; NULL = only url */
   int64_t away_at; /* when the store was last found to be away; monotonic ms, 0 = never */
 };

@@ -74,7 +74,8 @@ static struct ff_strs list(struct config *c, const char *value) {
 /* A misspelled variable is unset, so that the next one is found. */
 static void reject_misspelled_variables(struct config *c) {
   struct ff_error e;
-  while (variables_reject_misspelled(&e) != FF_OK) {
+  enum variables_scope scope = c->is_embedded ? VARIABLES_OF_DATA : VARIABLES_ALL;
+  while (variables_reject_misspelled(scope, &e) != FF_OK) {
     buffer_printf(&c->problems, "%s\n", e.detail);
     if (!getenv(e.field)) return;
     unsetenv(e.field);
@@ -433,8 +434,9 @@ static void read_base_path(struct config *c) {
     invalid(c, "FF_BASE_PATH", "a path such as /ff, outside /v1 and up to 255 bytes", value);
 }
 
-bool config_read(struct config *c) {
+bool config_read(struct config *c, bool is_embedded) {
   memset(c, 0, sizeof *c);
+  c->is_embedded = is_embedded;
   arena_init(&c->arena);
   buffer_init(&c->problems);
   buffer_init(&c->no_origins);

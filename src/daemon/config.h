@@ -15,6 +15,7 @@ struct config {
   char listen[300]; /* as given */
   bool local_only;  /* `none`: through the socket beside the file alone */
   const char *socket; /* the path in `unix:PATH`, or NULL */
+  bool is_embedded;   /* started with --users */
   bool fails_fast;    /* does not wait for the store, because the SDK that started it retries */
   struct server_options server; /* its tls belongs to the configuration */
   struct auth auth;
@@ -29,7 +30,7 @@ struct config {
 };
 /* Reads everything, does no I/O but looking up the name to listen on and reading the certificate. False:
  * `problems` lists all that is wrong. */
-bool config_read(struct config *) MUST_USE;
+bool config_read(struct config *, bool is_embedded) MUST_USE;
 /* The certificate of FF_TLS_CERT and FF_TLS_KEY as it is now; NULL: lines in `problems`. */
 struct tls_context *config_certificate(struct buffer *problems) MUST_USE;
 void config_fini(struct config *);

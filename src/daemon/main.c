@@ -408,7 +408,7 @@ extern char **environ;
 static int run(bool check, const char *users) {
   struct config c;
   if (users) setenv("FF_SHUTDOWN_GRACE_MS", "300", 0); /* nobody is left who could ask */
-  bool fine = config_read(&c);
+  bool fine = config_read(&c, users != NULL);
   int code = fine ? 0 : EXIT_CONFIG;
   if (c.problems.len) password_strip_message(c.problems.ptr);
   if (!fine) fputs(buffer_text(&c.problems).ptr, stderr);

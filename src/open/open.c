@@ -296,7 +296,7 @@ enum ff_rc ff_open(const char *url, const struct ff_open_options *options, struc
   struct arena arena;
   *out = NULL;
   if (options) TRY(api_sized_copy(&full, sizeof full, options, options->size, "options", error));
-  TRY(variables_reject_misspelled(error));
+  TRY(variables_reject_misspelled(VARIABLES_OF_DATA, error));
   arena_init(&arena);
   enum ff_rc rc = selection_resolve(url, &arena, &store, error);
   if (rc == FF_OK) rc = open_resolved(&store, &full, out, error);

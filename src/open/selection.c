@@ -166,7 +166,7 @@ enum ff_rc selection_read(enum selection_role role, struct arena *arena, struct 
   if (role == SELECTION_CLIENT) TRY(read_variable("FF_URL", &value, error));
   if (value) TRY(select_url("FF_URL", value, arena, out, error));
   else TRY(select_for_server(arena, out, error));
-  if (role == SELECTION_CLIENT) out->is_shared_setting = out->variable != NULL;
+  if (role == SELECTION_CLIENT) out->is_shared_setting = out->variable && !value;
   return out->variable ? FF_OK : read_variable("FF_DATA_DIR", &value, error);
 }
 

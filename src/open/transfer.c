@@ -39,7 +39,7 @@ static enum ff_rc given(const char *text, const char *field, struct ff_error *er
 static enum ff_rc resolve(const char *url, char resolved[URL_SIZE], struct ff_error *error) {
   struct store_url store;
   struct arena arena;
-  TRY(variables_reject_misspelled(error));
+  TRY(variables_reject_misspelled(VARIABLES_OF_DATA, error));
   arena_init(&arena);
   enum ff_rc rc = selection_resolve(url, &arena, &store, error);
   if (rc == FF_OK && snprintf(resolved, URL_SIZE, "%s", store.url) >= URL_SIZE)

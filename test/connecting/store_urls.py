@@ -99,6 +99,7 @@ def urls(postgres: Postgres, valkey: Valkey) -> list[tuple[str, dict[str, str], 
         (":memory:", "write memory:"),
         ("sqllite:shop.db", "not a file name or a supported URL"),
         ("shop.db\n", "not a file name or a URL"),
+        ("sqlite:///missing/shop.db", "write sqlite:missing/shop.db or sqlite:/missing/shop.db"),
         ("sqlite:shop.db ", "ends with a space"),
         ("sqlite:shop.db?poll=2", "unknown parameter `poll`"),
         ("mysql://app:hunter2@db/shop", "unknown store scheme `mysql:`"),
@@ -107,7 +108,7 @@ def urls(postgres: Postgres, valkey: Valkey) -> list[tuple[str, dict[str, str], 
     ]
     return [(url, {}, expected) for url, expected in table] + [
         ("shop.db", {"FF_RETENTON_MS": "5000"}, "rename it to FF_RETENTION_MS"),
-        ("shop.db", {"FF_BLOG": "1", "FF_NEW_CHECKOUT": "1"}, "sqlite:shop.db"),
+        ("shop.db", {"FF_BLOG": "1", "FF_DEMO_MODE": "1"}, "sqlite:shop.db"),
     ]
 
 
@@ -138,6 +139,7 @@ def check_unfinished_runs_are_not_stranded(programs: dict[str, Program], postgre
         error = programs[name](None, {variable: postgres.url})
         assert f"{variable} selects postgres://" in error, error
         assert "flowfabric.db has unfinished runs" in error, error
+    assert not programs["ff_open"](None, {"FF_URL": postgres.url})
     ff_output("cancel", run_id)
     for name, variable in shared.items():
         assert not programs[name](None, {variable: postgres.url})

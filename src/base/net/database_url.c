@@ -13,7 +13,7 @@
 static const char valkey_ignored[] =
     "decode_responses encoding protocol client_name max_connections health_check_interval "
     "socket_timeout socket_connect_timeout socket_keepalive retry_on_timeout family "
-    "ssl_check_hostname";
+    "ssl_check_hostname dial_timeout read_timeout write_timeout pool_size";
 
 struct address {
   struct ff_str hosts, path, query;

@@ -60,6 +60,11 @@ static enum ff_rc parse_sqlite(const char *url, struct arena *arena, struct stor
     snprintf(path, name.len + 1, TEXT_FMT, TEXT_ARG(name));
   *out = (struct store_url){STORE_URL_SQLITE, url, path, path, start + name.len};
   if (strcmp(path, ":memory:") == 0 || has_memory_mode(out->query)) out->path = NULL;
+  if (!is_encoded && out->path && strspn(path, "/") == 3 && !exists(path))
+    return error_field(error, FF_CODE_config, "url",
+                       "sqlite:/// is ambiguous, because some frameworks read it as a relative "
+                       "path; write sqlite:%.60s or sqlite:%.60s",
+                       path + 3, path + 2);
   return FF_OK;
 }
 

@@ -45,7 +45,7 @@ int cli_check_named_store(struct cli *cli) {
   struct selection selection;
   struct ff_error error;
   if (!cli->verb || cli->verb->storeless) return CLI_OK;
-  if (variables_reject_misspelled(&error) != FF_OK) return cli_fail(cli, &error);
+  if (variables_reject_misspelled(VARIABLES_ALL, &error) != FF_OK) return cli_fail(cli, &error);
   if (cli->url && !*cli->url && cli->url_from == CLI_URL_OPTION)
     return cli_usage(cli, "--url is empty; pass the URL of a store or a server");
   enum ff_rc rc = cli->url && *cli->url

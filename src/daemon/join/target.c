@@ -108,7 +108,7 @@ bool join_target_find(struct arena *arena, const char *text, struct join_target 
                       struct join_failure *failure) {
   struct store_url store;
   struct ff_error error;
-  if (variables_reject_misspelled(&error) != FF_OK ||
+  if (variables_reject_misspelled(VARIABLES_OF_DATA, &error) != FF_OK ||
       selection_resolve(text, arena, &store, &error) != FF_OK) {
     *failure = setting_failure(arena, &error);
     return false;

@@ -33,6 +33,8 @@ static bool is_foreign_parameter(struct ff_str key) {
       "pool_max_conn_lifetime_jitter", "pool_max_conn_idle_time", "pool_health_check_period",
       "default_query_exec_mode", "statement_cache_capacity", "description_cache_capacity",
       "statement_cache_mode", "prefer_simple_protocol", "timezone", "TimeZone",
+      /* Rails and Symfony */
+      "encoding", "charset", "serverVersion",
       /* Django */
       "conn_max_age", "conn_health_checks", "disable_server_side_cursors", "atomic_requests"};
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
