@@ -25,7 +25,8 @@ struct ff_engine;
 /* Severity of a log line. */
 enum ff_log_level { FF_LOG_ERROR, FF_LOG_WARN, FF_LOG_INFO, FF_LOG_DEBUG };
 
-/* How to open. Initialise with FF_OPEN_OPTIONS_INIT; a zero member means its default. */
+/* How to open. Initialise with FF_OPEN_OPTIONS_INIT; a zero member means its default. The retentions and
+ * auto_reclaim_delay_ms are saved in the store, and can only raise a saved value (see ff_set_config). */
 struct ff_open_options {
   uint32_t size;            /* sizeof(struct ff_open_options) */
   uint32_t flow_partitions; /* 0 = $FF_FLOW_PARTITIONS, else as stored, else 256; a difference to

@@ -96,14 +96,24 @@ enum ff_rc store_settings_requested(const struct ff_open_options *options,
   return read_options(options, values, error);
 }
 
+int64_t store_setting_longest_default(enum store_setting setting) {
+  return setting == SETTING_RETENTION ? 14 * DAY_MS : store_setting_infos[setting].default_value;
+}
+
 bool store_setting_is_shared(enum store_setting setting, int64_t value, bool runs_scanners) {
-  return value > (runs_scanners ? SETTING_UNSET : store_setting_infos[setting].default_value);
+  return value > (runs_scanners ? SETTING_UNSET : store_setting_longest_default(setting));
 }
 
 struct ff_str store_setting_describe_conflict(enum store_setting setting, int64_t requested,
                                               int64_t stored, struct arena *arena) {
   const char *variable = store_setting_infos[setting].variable;
   const char *ours = store_setting_format(setting, requested, arena).ptr;
+  if (stored == SETTING_UNSET)
+    return arena_printf(arena,
+                        "%s=%s doesn't shorten the default, because a process without that "
+                        "variable has used the store; to apply it to every process, run `ff call "
+                        "set_config name=%s value=%s`",
+                        variable, ours, variable, ours);
   return arena_printf(arena,
                       "%s=%s has no effect, because the store has the value %s; to change it for "
                       "every process, run `ff call set_config name=%s value=%s`",

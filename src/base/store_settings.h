@@ -2,7 +2,8 @@
  * The settings that concern a whole store: their names, their values as text, and what a process asks for.
  *
  * Every value is a number, and a larger one stores more data or waits longer. So processes that disagree can use the
- * largest value, whatever the order in which they start.
+ * largest value, whatever the order in which they start. A process that doesn't set a retention asks for its default,
+ * until set_config chooses a value.
  */
 #ifndef BASE_STORE_SETTINGS_H
 #define BASE_STORE_SETTINGS_H
@@ -21,6 +22,7 @@ enum store_setting {
 };
 
 #define SETTING_UNSET INT64_C(-1)
+enum { STORE_RETENTIONS = SETTING_AUDIT_RETENTION + 1 };
 
 struct store_setting_info {
   const char *variable;
@@ -46,7 +48,9 @@ enum ff_rc store_settings_requested(const struct ff_open_options *, int64_t valu
 /* Whether a process saves this value in the store. One without scanners saves nothing below the default, so that a
  * single command in a shell with test settings can't make a production store delete its runs. */
 bool store_setting_is_shared(enum store_setting, int64_t value, bool runs_scanners);
-/* The warning for a process that asks for less than the store has. */
+/* The default for the data that is stored longest. For runs, those are the failed ones. */
+int64_t store_setting_longest_default(enum store_setting);
+/* The warning for a process that asks for less than the store has. `stored` is SETTING_UNSET for the default. */
 struct ff_str store_setting_describe_conflict(enum store_setting, int64_t requested, int64_t stored,
                                               struct arena *);
 

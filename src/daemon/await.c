@@ -10,6 +10,7 @@
 #include "daemon/await.h"
 
 #include "base/os/stop.h"
+#include "daemon/join/join.h"
 #include "daemon/notify.h"
 
 #include <time.h>
@@ -63,7 +64,14 @@ static struct server *answer_meanwhile(const struct config *c, struct ff_error *
 
 static enum ff_rc open_store(const struct config *c, const struct ff_open_options *options,
                              struct ff_engine **out, struct ff_error *e) {
-  return ff_open(c->selection.store.url, options, out, e);
+  const struct store_url *store = &c->selection.store;
+  enum ff_rc rc = ff_open(store->url, options, out, e);
+  if (rc == FF_OK || e->code != FF_CODE_store_busy || !store->path || c->is_embedded) return rc;
+  int turn = join_evict(store->url);
+  if (turn < 0) return rc;
+  rc = ff_open(store->url, options, out, e);
+  close(turn);
+  return rc;
 }
 
 static enum ff_rc await_word(const struct config *c, const struct ff_open_options *options,

@@ -15,6 +15,7 @@
 #include "op/args/migrate.h"
 #include "op/args/permit.h"
 #include "op/args/publish.h"
+#include "op/args/settings.h"
 #include "op/args/shard.h"
 #include "op/args/stats.h"
 #include "op/args/worker.h"

@@ -83,11 +83,16 @@ enum ff_rc share_join(const char *key, const struct ff_open_options *options,
     return error_set(e, FF_CODE_store_busy, "not shared");
   struct arena arena;
   const char *warning;
+  TRY(client_open_socket(path, options, out, e));
   arena_init(&arena);
-  enum ff_rc rc = client_share_settings(path, options, &arena, &warning, e);
+  enum ff_rc rc = client_share_settings(*out, options, &arena, &warning, e);
   if (warning) open_warn(options, "%s", warning);
   arena_fini(&arena);
-  return rc == FF_OK ? client_open_socket(path, options, out, e) : rc;
+  if (rc != FF_OK) {
+    client_close(*out);
+    *out = NULL;
+  }
+  return rc;
 }
 
 int share_hold_server(const char *path) {

@@ -70,7 +70,7 @@ static void open_world(struct simulation *s) {
                                           .quota_partitions = 32,
                                           .inline_bytes = 256,
                                           .retention_ms = 86400000,
-                                          .failed_retention_ms = FAILED_RETENTION_DEFAULT_MS,
+                                          .failed_retention_ms = 14 * INT64_C(86400000),
                                           .auto_reclaim_delay_ms = 5000,
                                           .lease_renewed_events = true};
   struct store_options options = {.clock_ms = sim_clock, .clock_user = s, .boot_ms = sim_boot};

@@ -22,6 +22,7 @@ enum { RESPONSE_WAIT_MS = 10000, STOP_WAIT_MS = 10000, STOP_POLL_MS = 20 };
 enum { SOCKET_ADDRESS_SIZE = 108, STARTS_MAX = 3 };
 
 extern char **environ;
+static const struct ff_open_options default_options = FF_OPEN_OPTIONS_INIT;
 
 /* These variables are meant for other servers, or for the application's own telemetry and service manager. */
 static bool is_inherited(const char *variable) {
@@ -79,12 +80,11 @@ static uint64_t version_number(const char *version) {
 
 /* The body of a successful response, or NULL. */
 static const struct json *post(struct arena *arena, const char *socket, const char *path) {
-  static const struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct client *client;
   struct client_response response;
   struct json_error problem;
   const struct json *body;
-  if (client_open_socket(socket, &options, &client, NULL) != FF_OK) return NULL;
+  if (client_open_socket(socket, &default_options, &client, NULL) != FF_OK) return NULL;
   if (client_post(client, path, TEXT_LIT("{}"), RESPONSE_WAIT_MS, &response, NULL) != FF_OK ||
       response.status != 200 ||
       !json_parse(arena_text(arena, buffer_text(&response.body)), arena, &body, &problem))
@@ -112,6 +112,13 @@ static void stop_server(struct arena *arena, const char *socket) {
   int pid = fd < 0 ? 0 : os_peer_pid(fd);
   if (fd >= 0) os_socket_close(fd);
   os_stop_embedded_server(pid);
+}
+
+static void adopt_retentions(struct arena *arena, const char *socket) {
+  struct client *client;
+  if (client_open_socket(socket, &default_options, &client, NULL) != FF_OK) return;
+  client_adopt_retentions(client, arena);
+  client_close(client);
 }
 
 /* The older server keeps running during the migration, and afterwards if that fails. It owns a SQLite file, which its
@@ -142,6 +149,7 @@ static bool ensure_server(struct arena *arena, const struct join_target *t, bool
   bool is_running = is_listening(t->socket);
   *found_crash = !is_running && crash_log_save(arena, t);
   if (is_running && is_older_server(arena, t->socket)) {
+    adopt_retentions(arena, t->socket);
     if (!migrate_database(arena, t, failure)) {
       close(turn);
       return false;
@@ -169,16 +177,19 @@ static bool find_address(struct arena *arena, const struct join_target *t,
 /* The server may have the environment of another process. */
 static bool share_settings(struct arena *arena, const struct join_target *t, const char **warning,
                            struct join_failure *failure) {
-  static const struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
+  struct client *client;
   struct ff_error error;
-  if (client_share_settings(t->socket, &options, arena, warning, &error) != FF_OK) {
-    *failure = join_open_failure(arena, t, &error);
-    if (error.field[0])
-      failure->message =
-          arena_printf(arena, "invalid value for %s: %s", error.field, error.detail).ptr;
-    return false;
+  enum ff_rc rc = client_open_socket(t->socket, &default_options, &client, &error);
+  if (rc == FF_OK) {
+    rc = client_share_settings(client, &default_options, arena, warning, &error);
+    client_close(client);
   }
-  return true;
+  if (rc == FF_OK) return true;
+  *failure = join_open_failure(arena, t, &error);
+  if (error.field[0])
+    failure->message =
+        arena_printf(arena, "invalid value for %s: %s", error.field, error.detail).ptr;
+  return false;
 }
 
 static void append_field(struct buffer *out, const char *name, const char *value) {
@@ -212,6 +223,21 @@ static void append_address(struct arena *arena, struct buffer *out, const struct
   bool is_usable = strlen(t->socket) < sizeof alias && text_is_utf8(ff_text(t->socket));
   bool has_alias = !is_usable && os_alias_socket(t->socket, alias, sizeof alias);
   append_field(out, "socket", has_alias ? alias : t->socket);
+}
+
+int join_evict(const char *url) {
+  struct arena arena;
+  struct join_target t = {0};
+  struct join_failure failure;
+  arena_init(&arena);
+  bool has_users = join_target_find(&arena, url, &t, &failure) && access(t.users, F_OK) == 0;
+  int turn = has_users ? join_lock(t.log, true) : -1;
+  if (turn >= 0) {
+    if (is_older_server(&arena, t.socket)) adopt_retentions(&arena, t.socket);
+    stop_server(&arena, t.socket);
+  }
+  arena_fini(&arena);
+  return turn;
 }
 
 int join_run(const char *store, bool is_subcommand) {

@@ -4,7 +4,6 @@
 #ifndef OP_ARGS_AUDIT_H
 #define OP_ARGS_AUDIT_H
 
-#include "op/args/settings.h"
 #include "record/record.h"
 
 struct list_expired_audit_args {

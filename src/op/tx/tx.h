@@ -75,7 +75,6 @@ static inline uint16_t config_own_partition(const struct op_config *c, uint16_t 
   return (uint16_t)(own < c->flow_partitions ? own : c->shard_index);
 }
 
-#define FAILED_RETENTION_DEFAULT_MS (14 * INT64_C(86400000))
 static inline int64_t config_failed_retention_ms(const struct op_config *c) {
   int64_t failed_ms = c->failed_retention_ms;
   return failed_ms ? failed_ms : c->retention_ms;

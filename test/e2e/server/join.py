@@ -17,7 +17,7 @@ import pytest
 from flowfabric import App, FlowFabricError
 from flowfabric._transport.connection import Connection
 from flowfabric.version import VERSION
-from servers import Postgres, Valkey, running, temporary_folder
+from servers import FfServer, Postgres, Valkey, running, temporary_folder
 
 SERVER = os.environ["FFSERVER"]
 DEADLINE_S = 120
@@ -150,6 +150,18 @@ def test_python_logs_that_its_server_died(join: Callable[..., Joiner], caplog: p
     assert not caplog.text
     app.count_runs()
     assert "has crashed or was killed" in caplog.text
+
+
+def test_a_standalone_server_takes_the_file_from_an_embedded_one(tmp_path: Path) -> None:
+    app = App("shop.db")
+    run = app.remote("mail").submit()
+    for _ in range(2):
+        with running(FfServer("sqlite:shop.db", tmp_path / "log", {"FF_SHUTDOWN_GRACE_MS": "300"})) as server:
+            assert run.status == "queued"
+            with contextlib.closing(app.client.place.connect(DEADLINE_S)) as connection:
+                assert peer_pid(connection) == server.process.pid
+        assert run.status == "queued"
+    assert not Path("shop.db.crash.log").exists()
 
 
 def test_a_server_that_is_killed_during_startup_is_started_again(join: Callable[..., Joiner]) -> None:

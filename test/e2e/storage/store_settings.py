@@ -12,7 +12,8 @@ import pytest
 from e2e.storage.shard_failures import cluster
 from servers import FfServer, Postgres, Valkey, running, temporary_folder, until
 
-MONTH_MS = str(30 * 86_400_000)
+DAY_MS = 86_400_000
+YEAR_MS = str(365 * DAY_MS)
 SETTINGS = {"FF_DEV_MODE": "1", "FF_SHUTDOWN_GRACE_MS": "3000", "FF_RETENTION_TRIMMER_INTERVAL_S": "1"}
 LOW = {
     "FF_RETENTION_MS": "1",
@@ -22,7 +23,7 @@ LOW = {
     "FF_LEASE_RENEWED_EVENTS": "off",
     "FF_AUTO_RECLAIM_DELAY_MS": "0",
 }
-HIGH = dict(zip(LOW, [MONTH_MS, MONTH_MS, MONTH_MS, "all", "on", "off"], strict=True))
+HIGH = dict(zip(LOW, [YEAR_MS, YEAR_MS, YEAR_MS, "all", "on", "off"], strict=True))
 CONFIG_NAMES = "retention_ms event_retention_ms audit_retention_ms audit lease_renewed_events auto_reclaim_delay_ms"
 
 
@@ -97,14 +98,30 @@ def test_the_order_of_starts_does_not_matter(order: tuple[dict[str, str], ...], 
 
 def test_a_shorter_value_is_reported_with_its_remedy(work: Path) -> None:
     url = f"sqlite:{work}/shop.db"
-    ff(url, "submit", "mail", FF_RETENTION_MS=MONTH_MS)
+    ff(url, "submit", "mail", FF_RETENTION_MS=YEAR_MS)
     with serve(url, work / "server.log", {"FF_RETENTION_MS": "1000"}) as server:
         assert "ff call set_config name=FF_RETENTION_MS value=1000" in server.output()
 
 
+@pytest.mark.parametrize("is_default_first", [False, True])
+def test_a_process_without_a_variable_keeps_the_default(is_default_first: bool, work: Path) -> None:
+    url, short = f"sqlite:{work}/shop.db", {"FF_RETENTION_MS": str(2 * DAY_MS), "FF_AUDIT_RETENTION_MS": "0"}
+
+    def retentions(settings: dict[str, str]) -> list[int]:
+        with serve(url, work / "server.log", settings) as server:
+            config = server.call("read_config")
+        return [int(config[name]) // DAY_MS for name in ("retention_ms", "failed_retention_ms", "audit_retention_ms")]
+
+    retentions({} if is_default_first else short)
+    assert retentions(short if is_default_first else {}) == retentions(short) == [2, 14, 90]
+    assert "doesn't shorten the default" in (work / "server.log").read_text()
+    ff(url, "call", "set_config", "name=FF_RETENTION_MS", f"value={2 * DAY_MS}")
+    assert retentions({}) == [2, 2, 90]
+
+
 def test_a_command_does_not_shorten_the_default(work: Path) -> None:
     url = f"sqlite:{work}/shop.db"
-    ff(url, "submit", "mail", FF_RETENTION_MS="1000")
+    ff(url, "submit", "mail", FF_RETENTION_MS=str(2 * DAY_MS))
     assert "FF_RETENTION_MS" not in ff(url, "doctor")
 
 
@@ -116,14 +133,18 @@ def test_a_process_that_joins_an_engine_saves_its_settings(work: Path) -> None:
         done = subprocess.run(command, env=os.environ | settings, input="", capture_output=True, text=True, check=False)
         return done.stdout
 
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as first:
+    environment = os.environ | {"FF_RETENTION_MS": "1000"}
+    with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as first:
         assert first.stdout
         assert "socket" in json.loads(first.stdout.readline())
-        assert "warning" not in json.loads(join(FF_RETENTION_MS=MONTH_MS))
+        assert "FF_RETENTION_MS=1000" in ff(f"sqlite:{file}", "doctor")
+        assert "warning" not in json.loads(join())
+        assert "default retentions" in ff(f"sqlite:{file}", "doctor")
+        assert "warning" not in json.loads(join(FF_RETENTION_MS=YEAR_MS))
         assert "set_config name=FF_RETENTION_MS value=1000" in json.loads(join(FF_RETENTION_MS="1000"))["warning"]
         assert "FF_RETENTION_MS" in json.loads(join(FF_RETENTION_MS="7d"))["error"]["message"]
         doctor = " ".join(ff(f"sqlite:{file}", "doctor", FF_AUDIT="all").split())
-        assert f"FF_RETENTION_MS={MONTH_MS}, FF_AUDIT=all" in doctor
+        assert f"FF_RETENTION_MS={YEAR_MS}, FF_AUDIT=all" in doctor
 
 
 if __name__ == "__main__":
