@@ -510,6 +510,7 @@ if(TARGET ff)
   ff_test(released/backlog_upgrade "released;long" ${CMAKE_CURRENT_SOURCE_DIR}/released/backlog_upgrade.py)
   ff_test(released/mid_upgrade released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/mid_upgrade.py)
   ff_test(released/shell_files released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/shell_files.py)
+  ff_test(released/old_server released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/old_server.py)
   ff_test(released/shard_notices released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/shard_notices.py)
   ff_test(released/recovery_find_bugs released python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/released/recovery_find_bugs.py)
   set(comparison ${CMAKE_COMMAND} -E env

@@ -228,6 +228,24 @@ static enum ff_rc announce(struct ff_runtime *r, struct ff_error *error) {
   return FF_OK;
 }
 
+/* An older server ignores the encodings in apply_commands and labels every value as JSON. A runtime with tasks needs
+ * no check, because its registration names the protocol version. */
+static enum ff_rc check_server_version(struct ff_runtime *r, struct ff_error *error) {
+  struct ff_capabilities_args args = FF_ARGS(capabilities);
+  struct ff_capabilities_result server;
+  enum ff_rc rc = FF_OK;
+  if (r->tasks.count || !r->engine->client) return FF_OK;
+  TRY(ff_capabilities(r->engine, &args, &server, error));
+  const char *version = arena_printf(&r->arena, TEXT_FMT, TEXT_ARG(server.version)).ptr;
+  if (strncmp(version, "0.", 2) == 0 && strtoul(version + 2, NULL, 10) < 7)
+    rc = error_set(error, FF_CODE_config,
+                   "the server has version %s, but this worker needs 0.7.0 or later; upgrade the "
+                   "server",
+                   version);
+  ff_clear(&server);
+  return rc;
+}
+
 static void take_leave(struct ff_runtime *r) {
   struct ff_mark_worker_dead_args args = FF_ARGS(mark_worker_dead);
   struct ff_mark_worker_dead_result result;
@@ -335,7 +353,8 @@ static enum ff_rc run(struct ff_runtime *r, struct ff_error *error) {
   int64_t begun_us = clock_monotonic_us();
   INVARIANT(r->at_work == 0 && !r->over); /* once per runtime */
   TRY(assign_queues(r, error));
-  for (int64_t pause = 50; announce(r, &problem); pause = pause < 500 ? 2 * pause : 1000) {
+  for (int64_t pause = 50; check_server_version(r, &problem) || announce(r, &problem);
+       pause = pause < 500 ? 2 * pause : 1000) {
     if (!job_error_passes(&problem) || runtime_is_out_of_patience(r, begun_us)) {
       if (error) *error = problem;
       return problem.rc;
