@@ -81,7 +81,7 @@ static struct ff_engine *opened(void) {
   return engine;
 }
 
-static int work(void) {
+static int work(ff_handler_fn handler) {
   struct ff_runtime_options options = FF_RUNTIME_OPTIONS_INIT;
   struct ff_str its_lane = ff_text(lane);
   options.lane_ids = (struct ff_strs){&its_lane, 1};
@@ -91,18 +91,18 @@ static int work(void) {
   struct ff_engine *engine = opened();
   if (ff_runtime_new(engine, &options, &runtime, &error) != FF_OK) return 1;
   alarm(60);
-  ff_runtime_on(runtime, NULL, handle, NULL);
+  ff_runtime_on(runtime, NULL, handler, NULL);
   if (ff_runtime_run(runtime, &error) != FF_OK) return 2;
   ff_runtime_free(runtime);
   ff_close(engine);
   return 0;
 }
 
-static pid_t start_worker(void) {
+static pid_t start_worker(ff_handler_fn handler) {
   pid_t child = fork();
   if (child) return child;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
-  _exit(work());
+  _exit(work(handler));
 }
 
 static int status_of(pid_t worker) {
@@ -150,9 +150,10 @@ static void check_states(void) {
 /* The other runs are interrupted only once. */
 static void live_with_a_poison(int count, int ms) {
   submit(count, count / 2, ms);
-  for (int deaths = 0; deaths < 2; deaths++) assert_int_equal(status_of(start_worker()), POISONED);
+  for (int deaths = 0; deaths < 2; deaths++)
+    assert_int_equal(status_of(start_worker(handle)), POISONED);
   /* If the poison was retried last, nothing is left for a third worker. */
-  if (!all_ended()) assert_int_equal(status_of(start_worker()), 0);
+  if (!all_ended()) assert_int_equal(status_of(start_worker(handle)), 0);
   assert_int_equal(seen->begun[poison], 2);
   for (int i = 0; i < jobs; i++)
     if (i != poison) assert_int_equal(seen->begun[i], 2);
@@ -173,20 +174,70 @@ static void tasks_apart_do_not_queue_up(void **state) {
   (void)state;
   apart = true;
   submit(JOBS_MAX, -1, 1000);
-  pid_t worker = start_worker();
+  pid_t worker = start_worker(handle);
   while (seen->all < JOBS_MAX) sleep_ms(5);
   kill(worker, SIGKILL);
   assert_int_equal(status_of(worker), 100 + SIGKILL);
-  assert_int_equal(status_of(start_worker()), 0);
+  assert_int_equal(status_of(start_worker(handle)), 0);
   assert_true(seen->crowded);
   check_states();
   apart = false;
 }
 
+/* Whether the worker leaves the run queued and drains for it. */
+static bool is_draining_for(struct ff_engine *engine, const struct ff_id *id) {
+  struct ff_why_result why;
+  if (ff_why(engine, FF_WITH(why, .execution_id = ff_text(id->text)), &why, NULL)) return false;
+  char sentence[512];
+  snprintf(sentence, sizeof sentence, TEXT_FMT, TEXT_ARG(why.sentence));
+  ff_clear(&why);
+  return strstr(sentence, "is finishing its other runs first") != NULL;
+}
+
+/* The other run lifts the hold on ids[0], and keeps the worker busy until it drains. */
+static int handle_in_turn(struct ff_job *job, void *user) {
+  struct ff_engine *engine = ff_job_engine(job);
+  struct ff_str suspect = ff_text(ids[0].text);
+  (void)user;
+  if (strcmp(ff_job_task(job)->execution_id.text, suspect.ptr) == 0) {
+    ff_runtime_stop(runtime, UINT32_MAX);
+    return 0;
+  }
+  if (ff_release_hold(engine, FF_WITH(release_hold, .execution_id = suspect), NULL, NULL)) _exit(4);
+  while (!is_draining_for(engine, &ids[0])) sleep_ms(5);
+  return 0;
+}
+
+/* TR-5 */
+static void a_busy_worker_leaves_the_run_queued(void **state) {
+  (void)state;
+  submit(2, -1, 0);
+  struct ff_engine *engine = opened();
+  struct ff_str queue = ff_text(lane), gone = ff_text("gone");
+  struct ff_claim_task_result claim;
+  assert_int_equal(ff_claim_task(engine,
+                                 FF_WITH(claim_task, .lane_ids = {&queue, 1}, .worker_id = gone,
+                                         .worker_instance_id = gone, .lease_ttl_ms = 3600000),
+                                 &claim, &error),
+                   FF_OK);
+  ids[0] = claim.task.execution_id;
+  ff_clear(&claim);
+  assert_int_equal(
+      ff_retire_worker(engine, FF_WITH(retire_worker, .worker_instance_id = gone, .crashed = true),
+                       NULL, &error),
+      FF_OK);
+  assert_int_equal(ff_place_hold(engine, FF_WITH(place_hold, .execution_id = ff_text(ids[0].text)),
+                                 NULL, &error),
+                   FF_OK);
+  ff_close(engine);
+  assert_int_equal(status_of(start_worker(handle_in_turn)), 0);
+}
+
 int main(void) {
   const struct CMUnitTest tests[] = {cmocka_unit_test(a_poison_comes_back_alone),
                                      cmocka_unit_test(long_neighbours_die_once_too),
-                                     cmocka_unit_test(tasks_apart_do_not_queue_up)};
+                                     cmocka_unit_test(tasks_apart_do_not_queue_up),
+                                     cmocka_unit_test(a_busy_worker_leaves_the_run_queued)};
   snprintf(lane, sizeof lane, "l%d", (int)getpid());
   seen = mmap(NULL, sizeof *seen, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   return cmocka_run_group_tests(tests, NULL, NULL);

@@ -273,7 +273,7 @@ static enum ff_rc choose_for_worker(struct tx *tx, const struct acquire_args *a,
   *walk = (struct candidates){.tx = tx,
                               .expect = a->max,
                               .tasks = true,
-                              .apart = a->apart,
+                              .apart = a->apart || a->own_processes,
                               .by_task = &out->by_task,
                               .pass = out->pass,
                               .hidden_max = caller_is_limited(tx_caller(tx)) ? HIDDEN_MAX : 0};

@@ -31,7 +31,17 @@ static bool is_same_worker(const struct worker *a, const struct worker *b) {
   return text_equal(a->worker_instance_id, b->worker_instance_id);
 }
 
-/* Leaves the fleet NULL unless the claim comes from an SDK. */
+/* A worker without definitions registers no SDK, but the C runtime sets no_batches in every claim. */
+static bool reports_idleness(const struct worker *w, const struct acquire_args *args) {
+  return text_present(w->tasks) ? worker_uses_sdk(w) : args->no_batches;
+}
+
+/* A run in its own process is unlikely to end other runs when it crashes. */
+static bool needs_idle_worker(const struct isolation_claim *claim, const struct execution *x) {
+  return !x->has_own_process && !(claim->args->own_processes && x->lease_reclaim_count < 2);
+}
+
+/* Leaves the fleet NULL unless the claiming worker reports when it is idle. */
 static enum ff_rc load_fleet(struct tx *tx, struct isolation_claim *claim) {
   if (claim->fleet || !claim->args->invocations) return FF_OK;
   struct isolation_fleet *fleet = ARENA_NEW(tx_arena(tx), struct isolation_fleet);
@@ -39,7 +49,8 @@ static enum ff_rc load_fleet(struct tx *tx, struct isolation_claim *claim) {
   enum ff_rc worst = tx_get_worker(tx, &key, &fleet->self);
   tx_note(reserved_workers_load(tx, &fleet->reserved), &worst);
   TRY(worst);
-  if (worker_is_live(fleet->self, tx_now(tx)) && worker_uses_sdk(fleet->self)) claim->fleet = fleet;
+  if (worker_is_live(fleet->self, tx_now(tx)) && reports_idleness(fleet->self, claim->args))
+    claim->fleet = fleet;
   return FF_OK;
 }
 
@@ -61,17 +72,22 @@ static enum ff_rc count_leases(struct tx *tx, const struct worker *const *worker
   return FF_OK;
 }
 
+static enum ff_rc count_roster_leases(struct tx *tx, const struct roster *roster, uint32_t **held) {
+  const struct worker **all = ARENA_ARRAY(tx_arena(tx), const struct worker *, roster->count);
+  *held = ARENA_ARRAY(tx_arena(tx), uint32_t, roster->count);
+  for (size_t i = 0; i < roster->count; i++) all[i] = roster->items[i].worker;
+  return count_leases(tx, all, (uint32_t)roster->count, *held);
+}
+
 /* Includes the leases of each worker's siblings. */
 static enum ff_rc count_process_leases(struct tx *tx, const struct roster *roster,
                                        const struct worker *const *workers, uint32_t count,
                                        uint32_t *leases) {
-  const struct worker **all = ARENA_ARRAY(tx_arena(tx), const struct worker *, roster->count);
-  uint32_t *held = ARENA_ARRAY(tx_arena(tx), uint32_t, roster->count);
-  for (size_t i = 0; i < roster->count; i++) all[i] = roster->items[i].worker;
-  TRY(count_leases(tx, all, (uint32_t)roster->count, held));
+  uint32_t *held = NULL;
+  TRY(count_roster_leases(tx, roster, &held));
   for (size_t i = 0; i < roster->count; i++)
     for (uint32_t j = 0; held[i] && j < count; j++)
-      if (workers_share_process(all[i], workers[j])) leases[j] += held[i];
+      if (workers_share_process(roster->items[i].worker, workers[j])) leases[j] += held[i];
   return FF_OK;
 }
 
@@ -97,6 +113,7 @@ static bool is_peer(const struct worker *self, const struct worker *w, const str
                     struct ff_str queue) {
   /* The crashed worker is still registered while its runs return to the queue. */
   if (w->stopping || text_equal(w->worker_instance_id, x->worker_instance_id)) return false;
+  if (!text_present(self->tasks)) return workers_are_replicas(w, self);
   if (hold_needs_definition(x) && !text_equal(w->tasks, self->tasks)) return false;
   return worker_uses_sdk(w) && worker_is_registered_for(w, x, queue);
 }
@@ -105,12 +122,17 @@ static enum ff_rc find_pool(struct tx *tx, struct isolation_fleet *fleet, const 
                             struct worker_pool *pool) {
   struct ff_str queue;
   TRY(run_queue(tx, x, &queue));
-  if (!fleet->roster.items) TRY(roster_load(tx, (struct ff_str){0}, &fleet->roster));
+  bool has_tasks = text_present(fleet->self->tasks);
+  if (!fleet->roster.items)
+    TRY((has_tasks ? roster_load : roster_load_taskless)(tx, (struct ff_str){0}, &fleet->roster));
+  /* A killed worker without definitions stays registered, so only a lease shows that a replica is alive. */
+  uint32_t *held = NULL;
+  if (!has_tasks) TRY(count_roster_leases(tx, &fleet->roster, &held));
   pool->unreserved = ARENA_ARRAY(tx_arena(tx), const struct worker *, fleet->roster.count + 1);
   for (size_t i = 0; i < fleet->roster.count; i++) {
     const struct worker *w = fleet->roster.items[i].worker;
     bool is_self = is_same_worker(w, fleet->self);
-    if (!is_self && !is_peer(fleet->self, w, x, queue)) continue;
+    if (!is_self && ((held && !held[i]) || !is_peer(fleet->self, w, x, queue))) continue;
     if (is_reserved_for_another_run(tx, &fleet->reserved, w, x)) {
       pool->reserved_count++;
       pool->is_self_reserved |= is_self;
@@ -167,7 +189,7 @@ enum ff_rc isolation_decide(struct tx *tx, struct isolation_claim *claim, const 
   struct worker_pool pool = {0};
   bool is_idle = false;
   *verdict = ISOLATION_TAKE;
-  if (x->has_own_process) return FF_OK; /* its crashes end no other runs */
+  if (!needs_idle_worker(claim, x)) return FF_OK;
   TRY(load_fleet(tx, claim));
   if (!claim->fleet) return FF_OK;
   if (claim->args->apart && !has_runs) TRY(find_pool(tx, claim->fleet, x, &pool));
@@ -198,7 +220,7 @@ enum ff_rc isolation_save(struct tx *tx, const struct isolation_claim *claim,
                           const struct execution *taken) {
   struct reserved_workers *all = &claim->fleet->reserved;
   struct reserved_worker entry = {.until = tx_now(tx) + TRIAL_MS};
-  if (taken && !taken->has_own_process) {
+  if (taken && needs_idle_worker(claim, taken)) {
     entry.run = taken;
     entry.worker = taken == claim->overdue ? NULL : claim->fleet->self;
   } else {

@@ -2,7 +2,8 @@
  * Finds a worker for a run that must execute alone (trial.h).
  *
  * The run stays queued until an idle worker claims it. Meanwhile the least busy worker drains, which means that it gets
- * no new runs. This applies only to the SDKs, because other workers may never report that they are idle.
+ * no new runs. This applies only to the SDKs and the C runtime, because other workers may never report that they are
+ * idle. A claim names no namespace, so a worker that is registered in a namespace doesn't take part.
  *
  * A crash ends a whole process, so the other workers in it, called siblings, must be idle too and get no new runs.
  */

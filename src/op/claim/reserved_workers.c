@@ -86,6 +86,7 @@ const struct reserved_worker *reserved_workers_find(const struct reserved_worker
 bool worker_is_registered_for(const struct worker *w, const struct execution *x,
                               struct ff_str queue) {
   if (!lines_contain(w->lanes, queue) && !lines_contain(w->lanes, x->lane_id)) return false;
+  if (!text_present(w->tasks)) return true;
   for (struct ff_str rest = w->tasks, line; lines_next(&rest, &line);)
     if (text_equal(line_pair(line).key, x->execution_kind)) return true;
   return false;
@@ -96,4 +97,9 @@ bool workers_share_process(const struct worker *a, const struct worker *b) {
   if (!a->pid || !a->host.len) return text_equal(a->worker_instance_id, b->worker_instance_id);
   return a->pid == b->pid && text_equal(a->host, b->host) && text_equal(a->machine, b->machine) &&
          text_equal(a->process_start, b->process_start);
+}
+
+bool workers_are_replicas(const struct worker *a, const struct worker *b) {
+  return text_equal(a->worker_id, b->worker_id) && text_equal(a->lanes, b->lanes) &&
+         text_equal(a->capabilities, b->capabilities);
 }

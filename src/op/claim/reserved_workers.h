@@ -31,9 +31,11 @@ enum ff_rc reserved_workers_save(struct tx *, const struct reserved_workers *) M
 void reserved_workers_set(struct reserved_workers *, struct reserved_worker);
 const struct reserved_worker *reserved_workers_find(const struct reserved_workers *,
                                                     const struct execution *run);
-/* Whether the worker has registered the run's task and queue. `queue` comes from run_queue. */
+/* Whether the worker has registered the run's queue, and its task or no tasks. `queue` comes from run_queue. */
 bool worker_is_registered_for(const struct worker *, const struct execution *, struct ff_str queue);
 /* Also true for a worker and itself. */
 bool workers_share_process(const struct worker *, const struct worker *);
+/* A worker without definitions doesn't register its handlers, so only a replica is known to have the same ones. */
+bool workers_are_replicas(const struct worker *, const struct worker *);
 
 #endif

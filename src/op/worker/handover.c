@@ -4,6 +4,7 @@
 #include "op/worker/handover.h"
 
 #include "op/access/access.h"
+#include "op/claim/reserved_workers.h"
 #include "op/execution/task_and_queue.h"
 #include "op/task/roster.h"
 #include "op/task/task.h"
@@ -18,14 +19,10 @@ static bool has_successor(const struct roster *others, struct ff_str task, struc
   return false;
 }
 
-/* A worker without definitions doesn't register its handlers, so only a replica is known to have the same ones. */
 static bool has_replica(const struct roster *others, const struct worker *stopping) {
   for (size_t i = 0; i < others->count; i++) {
     const struct worker *other = others->items[i].worker;
-    if (!other->stopping && text_equal(other->worker_id, stopping->worker_id) &&
-        text_equal(other->lanes, stopping->lanes) &&
-        text_equal(other->capabilities, stopping->capabilities))
-      return true;
+    if (!other->stopping && workers_are_replicas(other, stopping)) return true;
   }
   return false;
 }

@@ -22,7 +22,7 @@ static void add_claim(struct ff_job *job, struct ff_apply_commands_args *args) {
   args->worker_instance_id = o->worker_instance_id;
   args->lease_ttl_ms = o->lease_ttl_ms;
   args->request_id = ff_text(job->request);
-  args->apart = o->apart || job->runtime->busy == (job->task ? 1 : 0);
+  args->apart = job->runtime->busy == (job->task ? 1 : 0);
   args->own_processes = o->apart;
   args->no_batches = true;
   job->commands.late_saves = atomic_load(&job->runtime->tasks.late_saves);
