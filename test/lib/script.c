@@ -38,7 +38,6 @@ struct script {
   struct script_http *http; /* NULL: calls go to the engine */
   char url[600], name[96];
   struct ff_open_options options;
-  bool used; /* options come too late */
   int64_t clock;
   struct variable variables[VARIABLES];
   int variable_count;
@@ -77,6 +76,7 @@ static void begun_clear(struct begun *b) {
 }
 
 static const char *foreign_to(const char *name);
+static bool read_options(struct script *s, const char *path);
 
 /* An engine with the options of the script on its store. */
 static bool open_engine(struct script *s) {
@@ -89,6 +89,10 @@ static bool open_engine(struct script *s) {
 }
 
 struct script *script_open(const char *url, const char *name) {
+  return script_open_for(url, name, NULL);
+}
+
+struct script *script_open_for(const char *url, const char *name, const char *path) {
   struct script *s = heap_zalloc(sizeof *s);
   snprintf(s->url, sizeof s->url, "%s", url);
   snprintf(s->name, sizeof s->name, "%s", name);
@@ -106,7 +110,7 @@ struct script *script_open(const char *url, const char *name) {
   s->options.seed = 42;
   s->options.dev_mode = true;
   s->options.log = quiet;
-  if (open_engine(s)) {
+  if ((!path || read_options(s, path)) && open_engine(s)) {
     set_variable(s, "store", name, NULL);
     set_variable(s, "foreign", foreign_to(name), NULL);
     return s;
@@ -410,7 +414,6 @@ static bool read_call(struct script *s, char *line) {
   while (name && op < OP_COUNT && strcmp(op_infos[op].name, name) != 0) op++;
   if (!name || op == OP_COUNT) return fail(s, "no operation `%s`", name ? name : "");
   s->op = (enum op_id)op;
-  s->used = true;
   arena_reset(&s->arena);
   s->args = arena_zalloc(&s->arena, op_infos[op].args_size);
   memcpy(s->args, &op_infos[op].args_size, sizeof(uint32_t));
@@ -551,10 +554,9 @@ static bool step_end(struct script *s, char *rest) {
 
 /* ---- other steps ---- */
 
-/* The options of ff_open a script may set, before its first call. */
-static bool step_options(struct script *s, char *rest) {
+/* The options of ff_open a script may set. */
+static bool parse_options(struct script *s, char *rest) {
   struct ff_open_options *o = &s->options;
-  if (s->used) return fail(s, "options come before the first call");
   for (char *word; (word = next_word(&rest));) {
     char *value = strchr(word, '=');
     if (!value) return fail(s, "options NAME=VALUE …");
@@ -569,8 +571,21 @@ static bool step_options(struct script *s, char *rest) {
     else if (strcmp(word, "max_stream_ops") == 0) o->max_stream_ops = (uint32_t)n;
     else return fail(s, "no option %s", word);
   }
-  engine_close(s->engine);
-  return open_engine(s) ? true : fail(s, "cannot open");
+  return true;
+}
+
+/* They apply from the first engine on, because the store would remember the default retentions of an earlier one. */
+static bool read_options(struct script *s, const char *path) {
+  static char line[LINE_MAX_BYTES];
+  FILE *f = fopen(path, "r");
+  bool is_valid = f || fail(s, "cannot read the file");
+  while (is_valid && fgets(line, sizeof line, f)) {
+    line[strcspn(line, "\n")] = '\0';
+    if (strncmp(line, "options ", 8) == 0) is_valid = parse_options(s, line + 8);
+  }
+  if (f) fclose(f);
+  if (!is_valid) fprintf(stderr, "%s: %s\n", path, s->error);
+  return is_valid;
 }
 
 static bool step_save(struct script *s, char *rest) {
@@ -744,7 +759,7 @@ bool script_line(struct script *s, const char *text, int number) {
     step_tick(s);
     return true;
   }
-  if (strcmp(verb, "options") == 0) return step_options(s, rest);
+  if (strcmp(verb, "options") == 0) return true; /* see read_options */
   if (strcmp(verb, "repeat") == 0) return step_repeat(s, rest, number);
   if (strcmp(verb, "begin") == 0) return step_begin(s, rest);
   if (strcmp(verb, "end") == 0) return step_end(s, rest);

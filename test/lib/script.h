@@ -31,7 +31,7 @@
  *   end NAME -> EXPECT
  *       does all due work, then takes its answer; `end NAME -> pending`: it still waits
  *   options NAME=VALUE …
- *       of ff_open, before the first call: flow_partitions, retention_ms, auto_reclaim_delay_ms,
+ *       of ff_open, for the whole script: flow_partitions, retention_ms, auto_reclaim_delay_ms,
  *       max_payload_bytes, event_retention_ms, max_stream_ops, cascade_steps.
  *   row KIND FIELD=VALUE … -> FIELD=VALUE … -FIELD …
  *       the one stored record of the kind with these fields, as dumps show it, has (or lacks) those;
@@ -55,6 +55,8 @@ struct script;
 
 /* Opens a manual engine with an injected clock and a fixed seed on the store of the URL. */
 struct script *script_open(const char *url, const char *name);
+/* The same, with the `options` of the script in this file. */
+struct script *script_open_for(const char *url, const char *name, const char *path);
 void script_close(struct script *);
 /* From now on its calls, but for those of `begin`, go through a server and a remote client; with TLS when
  * there is a folder of certificates (certificates.h). */

@@ -39,13 +39,13 @@ static bool run_lines(struct script *script, const char *path, FILE *file) {
 
 /* Each script gets its own prefix. Writes wait for a replica. The long timeout keeps a slow shard
  * from counting as silent. */
-static struct script *open_on_cluster(void) {
+static struct script *open_on_cluster(const char *path) {
   static unsigned stores;
   char label[32], place[500], url[600];
   snprintf(label, sizeof label, "shards%u", stores++);
   test_store_place(CLUSTER_STORE, label, "", place, sizeof place);
   snprintf(url, sizeof url, "%s&shards=3&wait=1&timeout_ms=600000", place);
-  return script_open(url, test_store_backend(CLUSTER_STORE));
+  return script_open_for(url, test_store_backend(CLUSTER_STORE), path);
 }
 
 bool run_sharded(const char *path, bool on_cluster, bool shows_transcript) {
@@ -55,7 +55,7 @@ bool run_sharded(const char *path, bool on_cluster, bool shows_transcript) {
     return false;
   }
   struct script *script =
-      on_cluster ? open_on_cluster() : script_open("memory:?shards=3", "memory");
+      on_cluster ? open_on_cluster(path) : script_open_for("memory:?shards=3", "memory", path);
   bool has_passed = script && run_lines(script, path, file);
   if (script && shows_transcript) printf("%s", buffer_text(script_transcript(script)).ptr);
   script_close(script);
