@@ -13,14 +13,17 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <time.h>
 
 static struct ff_runtime *runtime;
+static atomic_int started; /* calls of enrich */
 
 /* What it sets is the result; 0 completes the execution. `user` is what all its calls share. */
 static int enrich(struct ff_job *job, void *user) {
   const struct ff_task *task = ff_job_task(job);
   char text[512];
+  started++;
   nanosleep(&(struct timespec){.tv_nsec = 50 * 1000000}, NULL); /* it asks somebody, say */
   int len = snprintf(text, sizeof text, "{\"region\":\"%s\",\"customer\":%.*s}", (const char *)user,
                      FF_SHOW(task->input_payload));
@@ -85,14 +88,7 @@ static void *customer(void *user) {
   expect_end(wrong, FF_public_state_failed, "handler_error");
   expect_alive(foreign);
   last = submit("enrich");
-  struct ff_wait_execution_result begun = {0};
-  do { /* until a handler has it */
-    uint64_t version = begun.execution.version;
-    ff_clear(&begun);
-    call(ff_wait_execution, &begun, .execution_id = ff_text(last.text), .until_change = true,
-         .after_version = version, .timeout_ms = 10000);
-  } while (begun.execution.public_state == FF_public_state_waiting);
-  ff_clear(&begun);
+  while (started < 2) nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
   ff_runtime_stop(runtime, 10000);
   return user;
 }
