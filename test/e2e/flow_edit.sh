@@ -59,10 +59,26 @@ repeats 0 'report'
 
 # Rerunning a reused step runs its command, and makes the steps after it stale.
 expect 0 rerun --yes "$(run_of 1)"
-repeats 0 'other'
+expect 0 flow run flow.yaml --dry-run
+has err 'step "other" was rerun, so the steps that depend on it run again'
+repeats 0 'other report'
+repeats 0 ''
 echo '# comment' >>flow.yaml
-repeats 0 'report'
+repeats 0 ''
 repeats 0 'join load-a load-c other report' --key afresh
+
+# A retry is not a rerun, so it doesn't repeat a step that ran without the failed one.
+cat >flow.yaml <<'FLOW'
+retries: 0
+steps:
+  up: {run: echo up >>ran}
+  down: {run: echo down >>ran; test -e fixed}
+  either: {needs: {any_of: [up, down]}, run: echo either >>ran}
+FLOW
+repeats 1 'down either up'
+touch fixed
+repeats 0 'down' --retry-failed
+repeats 0 ''
 
 # The loser of a race doesn't start again.
 cat >flow.yaml <<'FLOW'

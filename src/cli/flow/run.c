@@ -38,6 +38,7 @@ static int show_dry_run(struct run *run) {
   int code = CLI_OK;
   if (has_store(run->cli) && cli_open_silently(run->cli, CLI_READ)) {
     code = flow_versions_find(run, &versions);
+    if (code == CLI_OK) flow_advance_if_stale(run, &versions);
     if (code == CLI_OK) code = flow_choose_kept(run, &versions, &kept);
   } else if (has_store(run->cli)) {
     cli_note(run->cli, "ff: note: cannot read the store, so it is unknown which steps are kept");

@@ -116,6 +116,7 @@ int run_flow_submit(struct run *run) {
   struct flow_versions versions;
   const struct ff_id **kept;
   int code = flow_versions_find(run, &versions);
+  if (code == CLI_OK) flow_advance_if_stale(run, &versions);
   if (code == CLI_OK) code = flow_versions_check_idle(run, &versions);
   if (code == CLI_OK) code = flow_choose_kept(run, &versions, &kept);
   if (code == CLI_OK) code = create_flow(run, versions.number, kept);

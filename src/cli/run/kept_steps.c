@@ -67,15 +67,19 @@ struct ff_str flow_needs_text(struct run *run, const struct flow_step *step) {
 /* ---- comparing ---- */
 
 /* A matrix can have the same name several times. */
-static void pair_by_name(struct comparison *c) {
-  bool *is_taken = arena_zalloc(&c->run->file.arena, c->previous.count + 1);
-  for (size_t i = 0; i < c->run->file.job_count; i++)
-    for (size_t k = 0; k < c->previous.count && !c->earlier[i]; k++) {
-      if (is_taken[k] || !text_equal(c->previous.items[k].name, c->run->file.jobs[i].name))
-        continue;
-      c->earlier[i] = &c->previous.items[k];
+static struct comparison pair_by_name(struct run *run, struct stored_steps previous) {
+  struct arena *arena = &run->file.arena;
+  size_t count = run->file.job_count;
+  struct comparison c = {run, previous, ARENA_ARRAY(arena, struct stored_step *, count),
+                         ARENA_ARRAY(arena, uint8_t, count)};
+  bool *is_taken = arena_zalloc(arena, previous.count + 1);
+  for (size_t i = 0; i < count; i++)
+    for (size_t k = 0; k < previous.count && !c.earlier[i]; k++) {
+      if (is_taken[k] || !text_equal(previous.items[k].name, run->file.jobs[i].name)) continue;
+      c.earlier[i] = &previous.items[k];
       is_taken[k] = true;
     }
+  return c;
 }
 
 static bool is_run_of(const struct stored_step *s, const struct flow_step *step) {
@@ -94,10 +98,35 @@ static bool has_same_matrix(const struct comparison *c, const struct flow_step *
   return count == step->count;
 }
 
-/* A dependency that was retried or rerun later has another result than the step saw. */
+/* Whether the reader saw an earlier result of the input, or would not wait for the next one. */
 static bool was_replaced(const struct stored_step *input, const struct stored_step *reader) {
-  if (!input->was_restarted || !reader->result_id.text[0]) return false;
-  return !input->is_finished || !reader->is_completed || input->completed_at > reader->completed_at;
+  if (!input->was_rerun) return false;
+  return !input->is_completed ||
+         (reader->inputs_read_at && input->completed_at > reader->inputs_read_at);
+}
+
+/* Returns NULL if there is none. Reruns that 0.6.0 completed don't count, because an upgrade must repeat nothing. */
+static const struct stored_step *find_replaced_input(const struct comparison *c, size_t index) {
+  const struct flow_step *step = c->run->file.jobs[index].step;
+  for (size_t n = 0; c->earlier[index] && n < step->need_count; n++)
+    for (size_t i = 0; i < step->needs[n].step->count; i++) {
+      const struct stored_step *input = c->earlier[step->needs[n].step->first + i];
+      if (!input || (input->is_completed && !input->definition.len)) continue;
+      if (was_replaced(input, c->earlier[index])) return input;
+    }
+  return NULL;
+}
+
+void flow_advance_if_stale(struct run *run, struct flow_versions *versions) {
+  if (!versions->is_stored) return;
+  struct comparison c = pair_by_name(run, versions->newest);
+  const struct stored_step *input = NULL;
+  char name[256];
+  for (size_t i = 0; i < run->file.job_count && !input; i++) input = find_replaced_input(&c, i);
+  if (!input) return;
+  cli_note(run->cli, "step \"%s\" was rerun, so the steps that depend on it run again",
+           cli_line(input->name, name, sizeof name));
+  flow_versions_advance(run, versions);
 }
 
 static enum step_verdict verdict_of(struct comparison *c, size_t index);
@@ -151,9 +180,7 @@ int flow_choose_kept(struct run *run, const struct flow_versions *versions,
   size_t count = run->file.job_count;
   *out = ARENA_ARRAY(arena, const struct ff_id *, count);
   if (versions->is_stored || !versions->newest.count) return CLI_OK;
-  struct comparison c = {run, versions->newest, ARENA_ARRAY(arena, struct stored_step *, count),
-                         ARENA_ARRAY(arena, uint8_t, count)};
-  pair_by_name(&c);
+  struct comparison c = pair_by_name(run, versions->newest);
   int code = flow_recover_definitions(run, c.previous, c.earlier);
   if (code != CLI_OK) return code;
   for (size_t i = 0; i < count; i++)

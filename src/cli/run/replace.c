@@ -50,6 +50,7 @@ int flow_record_definitions(struct run *run, const struct flow_versions *version
     struct ff_error error = {0};
     char definition[DEFINITION_SIZE];
     if (s->definition.len || !line) continue;
+    if (s->was_rerun && s->is_completed) continue; /* see find_replaced_input */
     flow_step_definition(run, line->job, definition);
     args.execution_id = ff_text(s->id.text);
     args.key = ff_text(TAG_DEFINITION);

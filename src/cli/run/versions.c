@@ -32,11 +32,13 @@ static void collect_step(void *user, const struct ff_execution *e, struct ff_str
       .needs = arena_text(arena, run_tag(e->tags, TAG_NEEDS)),
       .definition = arena_text(arena, run_tag(e->tags, TAG_DEFINITION)),
       .completed_at = e->completed_at,
+      .inputs_read_at = e->started_at,
       .is_finished = e->lifecycle_phase == FF_lifecycle_phase_terminal,
       .is_completed = e->public_state == FF_public_state_completed,
       .was_restarted = e->replay_count > 0,
       .worker = e->leased ? arena_text(arena, e->worker_instance_id) : (struct ff_str){0}};
   if (!parse_i64(run_tag(e->tags, TAG_VERSION), &s->version)) s->version = 0;
+  if (run_tag(e->tags, TAG_KEPT).len) s->inputs_read_at = e->created_at;
   if (s->is_completed) s->result_id = s->id;
   else if (!s->was_restarted)
     cli_str(run_tag(e->tags, TAG_KEPT), s->result_id.text, sizeof s->result_id.text);
@@ -104,6 +106,30 @@ static int check_resumable(struct run *run, struct flow_versions *versions) {
   return CLI_OK;
 }
 
+/* Only the attempts distinguish a rerun from the retry of a failure. */
+static int read_attempts(struct run *run, struct stored_step *s) {
+  struct ff_list_attempts_args args = FF_ARGS(list_attempts);
+  struct ff_list_attempts_result found;
+  struct ff_error error = {0};
+  size_t successes = 0;
+  args.execution_id = ff_text(s->id.text);
+  if (ff_list_attempts(run->cli->engine, &args, &found, &error) != FF_OK)
+    return cli_fail_about(run->cli, s->id.text, &error);
+  for (size_t i = 0; i < found.attempts.count; i++) {
+    const struct ff_attempt *attempt = &found.attempts.items[i];
+    successes += attempt->attempt_state == FF_attempt_lifecycle_ended_success;
+    if (attempt->attempt_type == FF_attempt_type_replay) s->inputs_read_at = attempt->started_at;
+  }
+  s->was_rerun = successes > (s->is_completed ? 1U : 0U);
+  ff_clear(&found);
+  return CLI_OK;
+}
+
+void flow_versions_advance(struct run *run, struct flow_versions *versions) {
+  versions->is_stored = false;
+  set_flow_id(run, ++versions->number);
+}
+
 int flow_versions_find(struct run *run, struct flow_versions *out) {
   struct collector c = {.run = run};
   int code = collect_queues(&c);
@@ -126,6 +152,8 @@ int flow_versions_find(struct run *run, struct flow_versions *out) {
   out->is_stored = out->newest.count > 0;
   if (out->is_stored) code = check_resumable(run, out);
   else out->newest = steps_of_flow(out->all, newest->flow_id.text);
-  if (!out->is_stored) set_flow_id(run, ++out->number);
+  if (!out->is_stored) flow_versions_advance(run, out);
+  for (size_t i = 0; i < out->newest.count && code == CLI_OK; i++)
+    if (out->newest.items[i].was_restarted) code = read_attempts(run, &out->newest.items[i]);
   return code;
 }

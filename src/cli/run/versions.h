@@ -1,5 +1,6 @@
 /*
- * The versions of a flow file. Each edit creates a flow, which keeps the unchanged results of the previous one.
+ * The versions of a flow file. Each edit creates a flow, which keeps the unchanged results of the previous one. So does
+ * rerunning a step that others depend on, because the engine never blocks a satisfied dependency again.
  *
  * The runs of all versions are in the file's queues, and their tags say which version they belong to. Only the newest
  * version is ever resumed, so restoring earlier contents is an edit like any other.
@@ -24,7 +25,9 @@ struct stored_step {
   struct ff_str name, needs, definition;
   struct ff_id result_id; /* the run that has its result; "" = none */
   int64_t version, completed_at;
+  int64_t inputs_read_at; /* 0 = not yet */
   bool is_finished, is_completed, was_restarted;
+  bool was_rerun;       /* it was restarted after it had completed */
   struct ff_str worker; /* the instance that holds its lease; absent = none */
 };
 
@@ -43,6 +46,8 @@ struct flow_versions {
 /* ---- versions.c ---- */
 /* Sets run->flow_id. The result is in the file's arena. Returns an exit code. */
 int flow_versions_find(struct run *run, struct flow_versions *out);
+/* Makes the file a new version although it is unchanged. */
+void flow_versions_advance(struct run *run, struct flow_versions *versions);
 
 /* ---- replace.c; all functions return an exit code ---- */
 /* Fails if another process is still running a step of an earlier version. */
@@ -56,6 +61,8 @@ int flow_record_definitions(struct run *run, const struct flow_versions *version
 /* A digest of the step's command, environment and dependencies. */
 void flow_step_definition(const struct run *run, const struct run_job *job,
                           char out[DEFINITION_SIZE]);
+/* Starts a new version if a step of the stored one depends on a result that a rerun has replaced. */
+void flow_advance_if_stale(struct run *run, struct flow_versions *versions);
 /* For a version that is not stored yet, says which steps it keeps. *out has an entry for each job: the run with the
  * result to keep, or NULL. Returns an exit code. */
 int flow_choose_kept(struct run *run, const struct flow_versions *versions,
