@@ -25,6 +25,13 @@ enum ff_rc concurrent_step_open(struct ff_job *job, struct ff_str name, struct f
   return FF_OK;
 }
 
+void concurrent_steps_inherit_keys(struct ff_job *job, const char *run_id, uint32_t generation) {
+  struct job_steps *s = job_steps_of(job);
+  struct ff_str first = arena_printf(&s->arena, "%s\n0\n", job->task->execution_id.text);
+  if (text_equal(job->invocation->idempotency_prefix, first))
+    s->inherited_prefix = arena_printf(&s->arena, "%s\n%u\n", run_id, generation);
+}
+
 struct concurrent_state concurrent_step_state(const struct ff_step_run *step) {
   const struct run *run = (const void *)step;
   return (struct concurrent_state){run->ended, run->has_timed_out, run->is_blocked,

@@ -44,6 +44,10 @@ bool concurrent_step_must_yield(const struct ff_step_run *);
 /* Suspends or releases the run, once the handler has returned. */
 void concurrent_step_yield(struct ff_step_run *);
 
+/* Derives the idempotency keys of steps from another run, unless this run has restarted without its saved steps. Call
+ * before the first step. */
+void concurrent_steps_inherit_keys(struct ff_job *, const char *run_id, uint32_t generation);
+
 /* Steps have only this long after ff_runtime_stop, although the leases are renewed for the whole drain. */
 void runtime_set_step_grace(struct ff_runtime *, uint32_t grace_ms);
 

@@ -38,6 +38,7 @@ struct job_steps {
   const struct run *failed; /* the last step that failed permanently */
   uint64_t saved;     /* the number of saved steps in the run */
   uint32_t count; /* steps in the history, plus those that this invocation added */
+  struct ff_str inherited_prefix; /* replaces the invocation's idempotency_prefix; absent = none */
   struct task_steps task;
 };
 

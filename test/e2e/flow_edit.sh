@@ -80,6 +80,43 @@ touch fixed
 repeats 0 'down' --retry-failed
 repeats 0 ''
 
+# An unchanged step keeps its saved steps and their idempotency keys, through several edits.
+cat >flow.yaml <<'FLOW'
+retries: 0
+steps:
+  order:
+    run: |
+      id=$("$FF" step book -- sh -c 'echo book >>ran; echo 42')
+      "$FF" step pay -- sh -c 'echo pay >>ran; echo "$FF_STEP_KEY" >>keys; test -e funded'
+      echo "$id" >id
+  note: {run: echo note1 >>ran}
+FLOW
+repeats 1 'book note1 pay' --key saved
+edit 's/note1/note2/'
+repeats 1 'note2 pay' --key saved
+edit 's/note2/note3/'
+touch funded
+repeats 0 'note3 pay' --key saved
+equal "$(cat id) $(sort -u keys | wc -l | xargs)" '42 1' 'the saved output and the number of keys'
+"$FF" flow show flow.yaml --key saved -o json >shown
+expect 0 rerun --fresh --yes "$(json shown '["steps"][0]["execution_id"]')"
+repeats 0 'book pay' --key saved
+equal "$(sort -u keys | wc -l | xargs)" 2 'the number of keys after a rerun'
+
+# These saved steps can't be kept, so the edit is rejected.
+for second in 'sleep nap 1ms' 'step try --may-fail -- false || "$FF" step fallback -- true'; do
+  printf 'retries: 0\nsteps:\n  job:\n    run: |\n      %s\n      "$FF" %s\n      test -e done\n' \
+    '"$FF" step book -- sh -c "echo book >>ran"' "$second" >flow.yaml
+  rm -f 'done'
+  repeats 1 'book' --key "$second"
+  edit 's/retries: 0/retries: 1/'
+  repeats 1 '' --key "$second"
+  has err 'would repeat the saved steps of "job"'
+  cp before.yaml flow.yaml
+  touch 'done'
+  repeats 0 '' --key "$second" --retry-failed
+done
+
 # The loser of a race doesn't start again.
 cat >flow.yaml <<'FLOW'
 steps:

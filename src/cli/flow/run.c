@@ -34,7 +34,7 @@ static bool has_store(struct cli *cli) {
 
 static int show_dry_run(struct run *run) {
   struct flow_versions versions;
-  const struct ff_id **kept;
+  struct kept_work *kept;
   int code = CLI_OK;
   if (has_store(run->cli) && cli_open_silently(run->cli, CLI_READ)) {
     code = flow_versions_find(run, &versions);

@@ -30,9 +30,9 @@ static struct ff_str policy_text(struct run *run, const struct flow_step *step) 
 }
 
 static struct ff_pairs make_tags(struct run *run, const struct run_job *job, int64_t version,
-                                 const struct ff_id *kept) {
+                                 const struct kept_work *kept) {
   struct arena *arena = &run->file.arena;
-  struct ff_pair *tags = ARENA_ARRAY(arena, struct ff_pair, 5);
+  struct ff_pair *tags = ARENA_ARRAY(arena, struct ff_pair, 7);
   char definition[DEFINITION_SIZE];
   size_t count = 0;
   flow_step_definition(run, job, definition);
@@ -43,18 +43,20 @@ static struct ff_pairs make_tags(struct run *run, const struct run_job *job, int
   if (version)
     tags[count++] =
         (struct ff_pair){ff_text(TAG_VERSION), arena_printf(arena, "%" PRId64, version)};
-  if (kept) tags[count++] = (struct ff_pair){ff_text(TAG_KEPT), ff_text(kept->text)};
+  if (kept->result_in.len) tags[count++] = (struct ff_pair){ff_text(TAG_KEPT), kept->result_in};
+  if (kept->saved_in.len) tags[count++] = (struct ff_pair){ff_text(TAG_SAVED_IN), kept->saved_in};
+  if (kept->keys_of.len) tags[count++] = (struct ff_pair){ff_text(TAG_KEYS_OF), kept->keys_of};
   return (struct ff_pairs){tags, count};
 }
 
-static void set_member(struct run *run, size_t index, int64_t version, const struct ff_id *kept,
+static void set_member(struct run *run, size_t index, int64_t version, const struct kept_work *kept,
                        struct ff_graph_member *m) {
   struct run_job *job = &run->file.jobs[index];
   struct arena *arena = &run->file.arena;
   char number[24];
   snprintf(number, sizeof(number), "%zu", index);
-  run->lines[index].is_kept = kept != NULL;
-  if (kept) job->limits.count = 0; /* copying a result must not use up a rate limit */
+  run->lines[index].is_kept = kept->result_in.len > 0;
+  if (kept->result_in.len) job->limits.count = 0; /* copying a result must not use up a rate limit */
   m->name = copy(arena, number);
   m->lane_id = ff_text(run->file.lanes[job->lane]);
   m->execution_kind = ff_text(job->step->approve.ptr ? "ff-approval" : "ff-flow");
@@ -88,7 +90,7 @@ static void take_ids(struct run *run, const struct ff_create_flow_graph_result *
   }
 }
 
-static int create_flow(struct run *run, int64_t version, const struct ff_id *const *kept) {
+static int create_flow(struct run *run, int64_t version, const struct kept_work *kept) {
   struct ff_create_flow_graph_args args = FF_ARGS(create_flow_graph);
   struct ff_create_flow_graph_result made;
   struct ff_error error = {0};
@@ -96,7 +98,7 @@ static int create_flow(struct run *run, int64_t version, const struct ff_id *con
   struct ff_graph_member *members = cli_alloc(count * sizeof(*members));
   struct ff_graph_edge *edges = cli_alloc(FLOW_EDGES_MAX * sizeof(*edges));
   memset(members, 0, count * sizeof(*members));
-  for (size_t i = 0; i < count; i++) set_member(run, i, version, kept[i], &members[i]);
+  for (size_t i = 0; i < count; i++) set_member(run, i, version, &kept[i], &members[i]);
   args.flow_id = ff_text(run->flow_id);
   args.flow_kind = run->plan->name.len ? run->plan->name : ff_text("ff-flow");
   args.namespace_ = ff_text(run->cli->namespace_ ? run->cli->namespace_ : "default");
@@ -114,7 +116,7 @@ static int create_flow(struct run *run, int64_t version, const struct ff_id *con
 
 int run_flow_submit(struct run *run) {
   struct flow_versions versions;
-  const struct ff_id **kept;
+  struct kept_work *kept;
   int code = flow_versions_find(run, &versions);
   if (code == CLI_OK) flow_advance_if_stale(run, &versions);
   if (code == CLI_OK) code = flow_versions_check_idle(run, &versions);

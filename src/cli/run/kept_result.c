@@ -75,6 +75,7 @@ int run_flow_handle(struct ff_job *job, void *user) {
   const struct run_line *line = run_find(run, ff_job_task(job)->execution_id.text);
   bool are_pending = false;
   uint32_t restarts = 0;
+  if (line && !flow_copy_progress(run, job)) return 0;
   /* A reused step may already have won the race, so its rivals wait until the engine knows that. */
   bool is_rival = line && !line->is_kept && can_lose_race(run->plan, line->job->step) &&
                   has_kept_steps(run, &are_pending);

@@ -2,7 +2,8 @@
  * Decides which results an edited flow file keeps: see versions.h.
  *
  * A step is unchanged if it has the same definition and the same inputs as in the previous version. A step is kept if
- * it is unchanged and has a result. A step that has lost a race is unchanged, but has no result.
+ * it is unchanged and has a result. A step that has lost a race is unchanged, but has no result. An
+ * unchanged step without a result is resumed if its inputs are kept.
  */
 #include "versions.h"
 
@@ -11,7 +12,7 @@
 #include <string.h>
 
 enum { NEEDS_SHOWN = 1000, NAMES_SHOWN = 50 };
-enum step_verdict { UNDECIDED, CHANGED, UNCHANGED, KEPT };
+enum step_verdict { UNDECIDED, CHANGED, UNCHANGED, RESUMED, KEPT };
 
 struct comparison {
   struct run *run;
@@ -146,8 +147,8 @@ static enum step_verdict compare_step(struct comparison *c, size_t index) {
       kept_inputs += c->verdicts[i] == KEPT;
     }
   }
-  return earlier->result_id.text[0] && kept_inputs >= flow_needed_count(job->step) ? KEPT
-                                                                                   : UNCHANGED;
+  if (kept_inputs < flow_needed_count(job->step)) return UNCHANGED;
+  return earlier->result_id.text[0] ? KEPT : RESUMED;
 }
 
 /* The graph has no cycles, and at most FLOW_MEMBERS_MAX levels. */
@@ -156,16 +157,16 @@ static enum step_verdict verdict_of(struct comparison *c, size_t index) {
   return (enum step_verdict)c->verdicts[index];
 }
 
-static void announce_kept(const struct run *run, const struct ff_id *const *kept) {
+static void announce_kept(const struct run *run, const struct kept_work *kept) {
   size_t count = 0, shown = 0;
   if (run->cli->quiet) return;
-  for (size_t i = 0; i < run->file.job_count; i++) count += kept[i] != NULL;
+  for (size_t i = 0; i < run->file.job_count; i++) count += kept[i].result_in.len > 0;
   fprintf(stderr, "keeping %zu of %zu steps from the previous run of the file", count,
           run->file.job_count);
   for (size_t i = 0; i < run->plan->step_count; i++) {
     const struct flow_step *step = &run->plan->steps[i];
     size_t members = 0;
-    for (size_t k = 0; k < step->count; k++) members += kept[step->first + k] != NULL;
+    for (size_t k = 0; k < step->count; k++) members += kept[step->first + k].result_in.len > 0;
     if (!members || shown++ >= NAMES_SHOWN) continue;
     fprintf(stderr, "%s" TEXT_FMT, shown == 1 ? ": " : ", ", TEXT_ARG(step->name));
     if (step->count > 1) fprintf(stderr, " (%zu of %zu)", members, step->count);
@@ -175,16 +176,18 @@ static void announce_kept(const struct run *run, const struct ff_id *const *kept
 }
 
 int flow_choose_kept(struct run *run, const struct flow_versions *versions,
-                     const struct ff_id ***out) {
+                     struct kept_work **out) {
   struct arena *arena = &run->file.arena;
   size_t count = run->file.job_count;
-  *out = ARENA_ARRAY(arena, const struct ff_id *, count);
+  *out = ARENA_ARRAY(arena, struct kept_work, count);
   if (versions->is_stored || !versions->newest.count) return CLI_OK;
   struct comparison c = pair_by_name(run, versions->newest);
   int code = flow_recover_definitions(run, c.previous, c.earlier);
-  if (code != CLI_OK) return code;
-  for (size_t i = 0; i < count; i++)
-    if (verdict_of(&c, i) == KEPT) (*out)[i] = &c.earlier[i]->result_id;
-  announce_kept(run, *out);
-  return CLI_OK;
+  for (size_t i = 0; i < count && code == CLI_OK; i++) {
+    enum step_verdict verdict = verdict_of(&c, i);
+    if (verdict == KEPT) (*out)[i].result_in = ff_text(c.earlier[i]->result_id.text);
+    if (verdict == RESUMED) code = flow_keep_progress(run, c.earlier[i], &(*out)[i]);
+  }
+  if (code == CLI_OK) announce_kept(run, *out);
+  return code;
 }

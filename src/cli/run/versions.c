@@ -31,6 +31,8 @@ static void collect_step(void *user, const struct ff_execution *e, struct ff_str
       .name = arena_text(arena, run_tag(e->tags, TAG_STEP)),
       .needs = arena_text(arena, run_tag(e->tags, TAG_NEEDS)),
       .definition = arena_text(arena, run_tag(e->tags, TAG_DEFINITION)),
+      .saved_in = arena_text(arena, run_tag(e->tags, TAG_SAVED_IN)),
+      .keys_of = arena_text(arena, run_tag(e->tags, TAG_KEYS_OF)),
       .completed_at = e->completed_at,
       .inputs_read_at = e->started_at,
       .is_finished = e->lifecycle_phase == FF_lifecycle_phase_terminal,
@@ -38,7 +40,7 @@ static void collect_step(void *user, const struct ff_execution *e, struct ff_str
       .was_restarted = e->replay_count > 0,
       .worker = e->leased ? arena_text(arena, e->worker_instance_id) : (struct ff_str){0}};
   if (!parse_i64(run_tag(e->tags, TAG_VERSION), &s->version)) s->version = 0;
-  if (run_tag(e->tags, TAG_KEPT).len) s->inputs_read_at = e->created_at;
+  if (run_tag(e->tags, TAG_KEPT).len || s->keys_of.len) s->inputs_read_at = e->created_at;
   if (s->is_completed) s->result_id = s->id;
   else if (!s->was_restarted)
     cli_str(run_tag(e->tags, TAG_KEPT), s->result_id.text, sizeof s->result_id.text);

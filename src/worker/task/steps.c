@@ -20,7 +20,8 @@ struct ff_str task_idempotency_prefix(const struct run *run) {
         covers_all_keys(step->name, run->name))
       return step->idempotency_prefix;
   }
-  return run->job->invocation->idempotency_prefix;
+  struct ff_str inherited = run->job->steps->inherited_prefix;
+  return inherited.len ? inherited : run->job->invocation->idempotency_prefix;
 }
 
 static void copy_state(struct run *run, const struct ff_history_step *step) {
