@@ -37,6 +37,8 @@ has err 'keeping 4 of 5 steps from the previous run of the file: load (2 of 2), 
 repeats 0 'report' --retry-failed -o json
 equal "$(head -n 1 err | cut -c 1-20)" 'keeping 4 of 5 steps' 'the first message'
 equal "$(json out '["already_completed"]') $(cat report)" '4 a b' 'the reused steps and their result'
+expect 0 list --status failed --dismissed no -o json
+hasnt out execution_id
 repeats 0 ''
 expect 0 flow show flow.yaml
 has out '  completed'
@@ -66,6 +68,10 @@ repeats 0 ''
 echo '# comment' >>flow.yaml
 repeats 0 ''
 repeats 0 'join load-a load-c other report' --key afresh
+hasnt err 'another path'
+echo '# comment' >>flow.yaml
+repeats 0 ''
+hasnt err 'another path'
 
 # A retry is not a rerun, so it doesn't repeat a step that ran without the failed one.
 cat >flow.yaml <<'FLOW'
@@ -104,18 +110,17 @@ repeats 0 'book pay' --key saved
 equal "$(sort -u keys | wc -l | xargs)" 2 'the number of keys after a rerun'
 
 # These saved steps can't be kept, so the edit is rejected.
-for second in 'sleep nap 1ms' 'step try --may-fail -- false || "$FF" step fallback -- true'; do
+for second in 'step try --may-fail -- false || "$FF" step fallback -- true' 'sleep nap 1ms'; do
   printf 'retries: 0\nsteps:\n  job:\n    run: |\n      %s\n      "$FF" %s\n      test -e done\n' \
     '"$FF" step book -- sh -c "echo book >>ran"' "$second" >flow.yaml
-  rm -f 'done'
   repeats 1 'book' --key "$second"
   edit 's/retries: 0/retries: 1/'
   repeats 1 '' --key "$second"
   has err 'would repeat the saved steps of "job"'
-  cp before.yaml flow.yaml
-  touch 'done'
-  repeats 0 '' --key "$second" --retry-failed
 done
+cp before.yaml flow.yaml
+touch 'done'
+repeats 0 '' --key "$second" --retry-failed
 
 # The loser of a race doesn't start again.
 cat >flow.yaml <<'FLOW'
@@ -154,6 +159,8 @@ touch go
 until_true 60 grep -q 'ff approve' first.log || fail 'the first version did not ask'
 start second.log
 wait "$first" && fail 'the replaced version completed'
+has first.log 'a newer version replaced this flow'
+hasnt first.log 'key TEXT'
 until_true 60 grep -q 'asks: Ship it?' second.log || fail "the second version did not ask: $(cat second.log)"
 expect 0 approve "$(run_of 1)" --by ann
 wait "$runner" || fail "the second version failed: $(cat second.log)"

@@ -3,6 +3,7 @@
  */
 #include "flow.h"
 
+#include "place.h"
 #include "versions.h"
 
 #include <inttypes.h>
@@ -123,7 +124,11 @@ int run_flow_submit(struct run *run) {
   if (code == CLI_OK) code = flow_choose_kept(run, &versions, &kept);
   if (code == CLI_OK) code = create_flow(run, versions.number, kept);
   if (code == CLI_OK) code = flow_record_definitions(run, &versions);
-  return code == CLI_OK ? flow_versions_cancel_earlier(run, &versions) : code;
+  if (code == CLI_OK) code = flow_versions_cancel_earlier(run, &versions);
+  if (code == CLI_OK) code = flow_versions_dismiss_failures(run, &versions);
+  /* A new key is meant to run every step again. */
+  if (code == CLI_OK && !versions.all.count && !run->flow_key) run_place_note(run);
+  return code;
 }
 
 bool run_flow_is_stranded(const struct run *run, const struct run_line *line) {

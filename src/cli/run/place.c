@@ -194,8 +194,9 @@ void run_place_note(struct run *run) {
     if (ours || !same_command(run->cli->engine, e, job->command)) continue;
     /* Printed even with -q, because completed work will run again. */
     fprintf(stderr,
-            "ff: note: this store has no runs for the file's path, so every command will run, "
-            "although the first one already ran from another path (see ff get %s)\n",
+            "ff: note: this store has no runs for the file's path%s, so every command will run, "
+            "although the first one already ran from another path%s (see ff get %s)\n",
+            run->plan ? " without --key" : "", run->plan ? " or with a key" : "",
             cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}));
     break;
   }

@@ -32,12 +32,28 @@ int flow_versions_cancel_earlier(const struct run *run, const struct flow_versio
     cancelled = s->flow_id.text;
     args.flow_id = ff_text(cancelled);
     args.cancellation_policy = ff_text("cancel_all");
-    args.reason = ff_text("replaced by a newer version of the flow file");
+    args.reason = ff_text(FLOW_REPLACED);
     args.wait = FF_flow_wait_wait_indefinite;
     /* A concurrent `ff flow run`, or an operator, may have cancelled it already. */
     if (ff_cancel_flow(run->cli->engine, &args, NULL, &error) != FF_OK &&
         error.code != FF_CODE_flow_already_terminal)
       return cli_fail_about(run->cli, cancelled, &error);
+  }
+  return CLI_OK;
+}
+
+int flow_versions_dismiss_failures(const struct run *run, const struct flow_versions *versions) {
+  for (size_t i = 0; !versions->is_stored && i < versions->newest.count; i++) {
+    const struct stored_step *s = &versions->newest.items[i];
+    struct ff_dismiss_run_args args = FF_ARGS(dismiss_run);
+    struct ff_error error = {0};
+    if (!s->has_failed) continue;
+    args.execution_id = ff_text(s->id.text);
+    args.reason = ff_text(FLOW_REPLACED);
+    /* It may have been retried or deleted meanwhile. */
+    enum ff_rc rc = ff_dismiss_run(run->cli->engine, &args, NULL, &error);
+    if (rc != FF_OK && rc != FF_NOT_FOUND && error.code != FF_CODE_execution_not_eligible)
+      return cli_fail_about(run->cli, s->id.text, &error);
   }
   return CLI_OK;
 }

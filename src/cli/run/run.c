@@ -368,7 +368,7 @@ static int prepare(struct run *run) {
   make_lines(run);
   code = run_read_clock(run);
   if (code == CLI_OK) code = run->plan ? run_flow_submit(run) : run_submit(run);
-  if (code == CLI_OK) run_place_note(run);
+  if (code == CLI_OK && !run->plan) run_place_note(run);
   if (code == CLI_OK) code = run_resume(run);
   if (code != CLI_OK) return code;
   say_begin(run);

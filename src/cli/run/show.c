@@ -7,6 +7,7 @@
 #include "base/os/terminal.h"
 #include "cli/output/style.h"
 #include "flow.h"
+#include "versions.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -161,13 +162,14 @@ static void summary_json(struct run *run, const struct run_counts *c, int64_t el
 }
 
 /* Cancelled with its members, not the flow alone, it is sealed: none of its steps ever runs again. */
-static bool is_sealed(const struct run *run) {
+static bool is_sealed(const struct run *run, bool *was_replaced) {
   struct ff_describe_flow_args args = FF_ARGS(describe_flow);
   struct ff_describe_flow_result found;
   args.flow_id = ff_text(run->flow_id);
   if (ff_describe_flow(run->cli->engine, &args, &found, NULL) != FF_OK) return false;
   bool sealed = found.flow.cancelled_at != 0 &&
                 found.flow.cancellation_policy > FF_flow_cancel_policy_flow_only;
+  *was_replaced = text_equal_c(found.flow.cancel_reason, FLOW_REPLACED);
   ff_clear(&found);
   return sealed;
 }
@@ -187,7 +189,14 @@ static void show_again(const struct run *run) {
   else cli_quoted(run->shell.chosen, shell + strlen(shell), sizeof(shell) - strlen(shell));
   if (run->plan) {
     printf("show the flow: ff flow show %s%s%s%s%s\n", name, key, value, option, url);
-    if (is_sealed(run)) {
+    bool was_replaced = false, sealed = is_sealed(run, &was_replaced);
+    if (was_replaced) {
+      printf("a newer version replaced this flow; to resume that version: ff flow run "
+             "%s%s%s%s%s%s\n",
+             name, key, value, shell, option, url);
+      return;
+    }
+    if (sealed) {
       printf("the flow was cancelled and cannot be resumed; start a new one: ff flow run %s "
              "--key TEXT%s%s%s\n",
              name, shell, option, url);

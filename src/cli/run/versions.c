@@ -37,6 +37,8 @@ static void collect_step(void *user, const struct ff_execution *e, struct ff_str
       .inputs_read_at = e->started_at,
       .is_finished = e->lifecycle_phase == FF_lifecycle_phase_terminal,
       .is_completed = e->public_state == FF_public_state_completed,
+      .has_failed =
+          e->public_state == FF_public_state_failed || e->public_state == FF_public_state_expired,
       .was_restarted = e->replay_count > 0,
       .worker = e->leased ? arena_text(arena, e->worker_instance_id) : (struct ff_str){0}};
   if (!parse_i64(run_tag(e->tags, TAG_VERSION), &s->version)) s->version = 0;

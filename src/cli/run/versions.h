@@ -18,6 +18,7 @@
 #define TAG_KEPT "flow.kept"             /* the run whose result this run copies */
 #define TAG_SAVED_IN "flow.saved_in"     /* the run whose saved steps this run copies; its own ID after the copy */
 #define TAG_KEYS_OF "flow.keys_of"       /* "RUN GENERATION", from which its step idempotency keys are derived */
+#define FLOW_REPLACED "replaced by a newer version of the flow file"
 
 enum { DEFINITION_SIZE = 17 };
 
@@ -28,7 +29,7 @@ struct stored_step {
   struct ff_id result_id; /* the run that has its result; "" = none */
   int64_t version, completed_at;
   int64_t inputs_read_at; /* 0 = not yet */
-  bool is_finished, is_completed, was_restarted;
+  bool is_finished, is_completed, has_failed, was_restarted;
   bool was_rerun;       /* it was restarted after it had completed */
   struct ff_str worker; /* the instance that holds its lease; absent = none */
 };
@@ -74,6 +75,8 @@ void flow_versions_advance(struct run *run, struct flow_versions *versions);
 int flow_versions_check_idle(const struct run *run, const struct flow_versions *versions);
 /* Cancels the unfinished flows of earlier versions. */
 int flow_versions_cancel_earlier(const struct run *run, const struct flow_versions *versions);
+/* Dismisses the failed steps of the version that a new one has just replaced. */
+int flow_versions_dismiss_failures(const struct run *run, const struct flow_versions *versions);
 /* Adds TAG_DEFINITION to the runs of a resumed flow. */
 int flow_record_definitions(struct run *run, const struct flow_versions *versions);
 
