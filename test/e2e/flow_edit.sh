@@ -73,6 +73,23 @@ echo '# comment' >>flow.yaml
 repeats 0 ''
 hasnt err 'another path'
 
+# A rerun while the flow is running leaves a stale result, so the flow doesn't succeed yet.
+cat >flow.yaml <<'FLOW'
+steps:
+  source: {run: echo source >>ran}
+  reader:
+    needs: source
+    run: |
+      echo reader >>ran
+      [ ! -e asked ] || exit 0
+      touch asked
+      "$FF" rerun --yes --task ff-flow --tag flow.step=source --status completed
+      until [ "$(grep -c source ran)" = 2 ]; do sleep 0.05; done
+FLOW
+repeats 1 'reader source source'
+has err 'some results of flow.yaml are out of date'
+repeats 0 'reader'
+
 # A retry is not a rerun, so it doesn't repeat a step that ran without the failed one.
 cat >flow.yaml <<'FLOW'
 retries: 0

@@ -46,6 +46,15 @@ static int show_dry_run(struct run *run) {
   return code == CLI_OK ? cli_flow_show_plan(run->cli, run->plan) : code;
 }
 
+/* A step can be rerun while the flow is running. */
+static int check_results_are_current(struct run *run) {
+  struct flow_versions versions;
+  int code = flow_versions_find(run, &versions);
+  if (code != CLI_OK || !flow_advance_if_stale(run, &versions)) return code;
+  return cli_error(CLI_REFUSED, "some results of %s are out of date; run the same command again",
+                   run->file.name);
+}
+
 int cli_flow_run(struct run *run, const char *file, bool dry_run) {
   struct flow_plan plan;
   int code = flow_file_load(run->cli, file, run->flow_key, &run->file, &plan);
@@ -53,6 +62,7 @@ int cli_flow_run(struct run *run, const char *file, bool dry_run) {
   run->plan = &plan;
   code = dry_run ? show_dry_run(run) : check_capabilities(run, &plan);
   if (code == CLI_OK && !dry_run) code = run_start(run);
+  if (code == CLI_OK && !dry_run) code = check_results_are_current(run);
   run->plan = NULL;
   return code;
 }

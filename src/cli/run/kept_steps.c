@@ -118,16 +118,17 @@ static const struct stored_step *find_replaced_input(const struct comparison *c,
   return NULL;
 }
 
-void flow_advance_if_stale(struct run *run, struct flow_versions *versions) {
-  if (!versions->is_stored) return;
+bool flow_advance_if_stale(struct run *run, struct flow_versions *versions) {
+  if (!versions->is_stored) return false;
   struct comparison c = pair_by_name(run, versions->newest);
   const struct stored_step *input = NULL;
   char name[256];
   for (size_t i = 0; i < run->file.job_count && !input; i++) input = find_replaced_input(&c, i);
-  if (!input) return;
+  if (!input) return false;
   cli_note(run->cli, "step \"%s\" was rerun, so the steps that depend on it run again",
            cli_line(input->name, name, sizeof name));
   flow_versions_advance(run, versions);
+  return true;
 }
 
 static enum step_verdict verdict_of(struct comparison *c, size_t index);

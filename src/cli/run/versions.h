@@ -84,8 +84,9 @@ int flow_record_definitions(struct run *run, const struct flow_versions *version
 /* A digest of the step's command, environment and dependencies. */
 void flow_step_definition(const struct run *run, const struct run_job *job,
                           char out[DEFINITION_SIZE]);
-/* Starts a new version if a step of the stored one depends on a result that a rerun has replaced. */
-void flow_advance_if_stale(struct run *run, struct flow_versions *versions);
+/* Starts a new version if a step of the stored one depends on a result that a rerun has replaced. Returns
+ * whether it did. */
+bool flow_advance_if_stale(struct run *run, struct flow_versions *versions);
 /* For a version that is not stored yet, says which steps it keeps. *out has an entry for each job.
  * Returns an exit code. */
 int flow_choose_kept(struct run *run, const struct flow_versions *versions, struct kept_work **out);
