@@ -29,9 +29,6 @@ static void reply_rejected(struct task_message *answer, const char *why, int cod
 }
 
 void task_reject_step(const struct task_call *call, const char *why, struct task_message *answer) {
-  pthread_mutex_lock(&call->server->lock);
-  call->task->failed[CLI_USAGE] = true;
-  pthread_mutex_unlock(&call->server->lock);
   task_note_failure(call, CLI_USAGE, true, why);
   reply_rejected(answer, why, CLI_USAGE);
 }
@@ -72,5 +69,5 @@ struct task_verdict task_apply_steps(const struct task *task, int status) {
   if (!WIFEXITED(status)) return (struct task_verdict){.status = status};
   if (!status && failure->code)
     return (struct task_verdict){failure->code << 8, failure->is_final, failure->reason};
-  return (struct task_verdict){status, failure->is_final || task->failed[WEXITSTATUS(status)]};
+  return (struct task_verdict){status, failure->is_final};
 }

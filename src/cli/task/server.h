@@ -43,7 +43,6 @@ struct task {
   uint64_t number;
   pthread_mutex_t steps_lock; /* guards the job's steps, which are not thread-safe */
   /* Under the server's lock: */
-  bool failed[256]; /* exit codes of permanently failed steps */
   bool cut_step;    /* after the command was asked to stop, a step or wait ended without an outcome */
   struct task_failure failure;
   bool ended;       /* the command has exited */

@@ -62,10 +62,7 @@ static void reply_outcome(struct task_call *call, bool is_question, struct task_
   cli_line(ff_text(call->step->failure), reason, sizeof reason);
   if (call->step->failure && !predates_may_fail(call->step))
     task_note_failure(call, code, true, reason);
-  pthread_mutex_lock(&call->server->lock);
-  if (call->step->failure) call->task->failed[code] = true;
-  call->runs = false;
-  pthread_mutex_unlock(&call->server->lock);
+  stop_running(call);
   task_message_add(answer, "state", "kept");
   task_message_add_number(answer, "exit", code);
   task_message_add(answer, "why", reason);

@@ -28,6 +28,9 @@ job 1 'pay' 'ff step pay -- did pay 3 || ff step invoice -- did invoice'
 has err 'step "pay" failed, so "invoice" can'"'"'t start; to handle the failure, add --may-fail to "pay"'
 job 0 'pay invoice' 'ff step pay --may-fail -- did pay 3 || ff step invoice -- did invoice'
 
+# A handled failure leaves the line its retries, even if the script exits with the same status.
+job 0 'pay ship' 'ff step pay --may-fail -- did pay 1; test "$FF_ATTEMPT" = 1 || exit 1; did ship'
+
 # The failure still counts in the invocation after a wait.
 job 1 'pay refund' 'ff step pay -- did pay 3; ff sleep nap 10ms --cleanup; ff step refund --cleanup -- did refund; ff step ship -- did ship; true'
 
