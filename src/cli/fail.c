@@ -72,9 +72,8 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   bool of_file = code == FF_CODE_store_busy || code == FF_CODE_store_read_only;
   if (of_file && !cli_store_path(cli, path, sizeof(path))) return NULL;
   if (strcmp(error->field, "from_step") == 0)
-    return "by default, `ff retry RUN` repeats the failed steps. Use --from STEP [--from-key KEY] "
-           "to repeat a step and all later steps, --fresh to repeat all steps, or --keep to repeat "
-           "none";
+    return "use `ff retry RUN` with --from STEP [--from-key KEY] to repeat a step and all later "
+           "steps, --fresh to repeat all steps, or --keep to repeat none";
   const char *reason = ff_error_context_get(error, "reason");
   if (code == FF_CODE_replay_not_allowed && reason && strcmp(reason, "completed") != 0)
     return "check the plan with `ff retry RUN --dry-run`, and use --force to retry the run anyway";
@@ -181,7 +180,9 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
   const char *key = ff_error_context_get(error, "from_key");
   char quoted[3][300], line[1000], shown[FF_ID_MAX];
   const char *verb = is_retry_or_rerun(cli) ? cli->verb->name : "replay";
-  if (id && ff_error_context_get(error, "fresh")) {
+  bool suggests_fresh = id && ff_error_context_get(error, "fresh");
+  if (suggests_fresh) {
+    if (step) fputs("    If earlier steps were undone:\n", stderr);
     snprintf(line, sizeof line, "    ff %s %s --fresh%s", verb,
              cli_quoted(cli_id(id, shown), quoted[0], sizeof quoted[0]),
              ff_error_context_get(error, "force") ? " --force" : "");
@@ -189,6 +190,7 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
     fputc('\n', stderr);
   }
   if (!id || !step || !is_shown_whole(step) || (key && !is_shown_whole(key))) return;
+  if (suggests_fresh) fputs("    If nothing was undone:\n", stderr);
   if (count)
     fprintf(stderr, "    To repeat %lu step%s from the failure on:\n", count,
             count == 1 ? "" : "s");
@@ -243,13 +245,15 @@ int cli_fail_about(const struct cli *cli, const char *subject, const struct ff_e
     print_clean(subject);
     fputc(')', stderr);
   }
-  if (error->field[0]) {
+  /* The hint and the suggested commands give this field and its context as options. */
+  bool is_retry_option = strcmp(error->field, "from_step") == 0;
+  if (error->field[0] && !is_retry_option) {
     fputs(" [field ", stderr);
     print_clean(error->field);
     fputc(']', stderr);
   }
   for (uint32_t i = 0; i < error->context_count && i < FF_ERROR_CONTEXT_MAX; i++) {
-    if (!error->context[i].value[0]) continue;
+    if (!error->context[i].value[0] || is_retry_option) continue;
     fputs(" [", stderr);
     print_clean(error->context[i].key);
     fputc(' ', stderr);

@@ -7,6 +7,7 @@
 #include "base/os/terminal.h"
 #include "cli/output/style.h"
 #include "flow.h"
+#include "retry_advice.h"
 #include "versions.h"
 
 #include <inttypes.h>
@@ -202,12 +203,16 @@ static void show_again(const struct run *run) {
              name, shell, option, url);
       return;
     }
-    printf("retry them: ff flow run %s --retry-failed%s%s%s%s%s\n", name, key, value, shell,
-           option, url);
-    return;
+  } else {
+    printf("list them: ff list --run %s --state failed%s%s\n", name, option, url);
   }
-  printf("list them: ff list --run %s --state failed%s%s\n", name, option, url);
-  printf("retry them: ff run %s --retry-failed%s%s%s\n", name, shell, option, url);
+  const char *verb = run->plan ? "flow run" : "run";
+  struct retry_advice advice = run_advise_retries(run, FAILURES_SHOWN, option, url);
+  if (advice.needs_resume)
+    printf("then resume: ff %s %s%s%s%s%s%s\n", verb, name, key, value, shell, option, url);
+  if (advice.has_plain_retry)
+    printf("retry %s: ff %s %s --retry-failed%s%s%s%s%s\n",
+           advice.needs_resume ? "the others" : "them", verb, name, key, value, shell, option, url);
 }
 
 static void show_failures(struct run *run, const struct run_counts *c) {

@@ -307,6 +307,14 @@ static bool is_rejected_retry(const struct todo *todo, const struct ff_error *er
          !(reason && strcmp(reason, "completed") == 0);
 }
 
+static void report_error(struct run *run, const struct todo *todo, const struct ff_error *error) {
+  bool has_advice = !run->cli->quiet && run->cli->format == CLI_TABLE; /* in the summary */
+  if (has_advice && strcmp(error->field, "from_step") == 0)
+    run_show_event(run, run_find(run, todo->id.text),
+                   "not retried, because steps ran after a failure; see the choices below");
+  else cli_fail_about(run->cli, todo->id.text, error);
+}
+
 /* Several threads, because the engine commits what waits together. */
 static void *do_todos(void *user) {
   struct todos *todos = user;
@@ -319,7 +327,7 @@ static void *do_todos(void *user) {
     if (rc == FF_TRANSPORT || rc == FF_UNAVAILABLE || rc == FF_BUG) run_fatal(todos->run, &error);
     else if (rc != FF_OK &&
              (todos->run->cli->verbose || is_rejected_retry(&todos->items[at], &error)))
-      cli_fail_about(todos->run->cli, todos->items[at].id.text, &error);
+      report_error(todos->run, &todos->items[at], &error);
   }
 }
 

@@ -188,8 +188,10 @@ static uint64_t backoff_ms(const struct ff_step_run *step) {
 static enum ff_rc save_attempt(struct task_call *call, const struct task_message *asked,
                                bool *has_lost_output, struct ff_error *error) {
   int code = (int)task_message_number(asked, "exit");
-  char type[32], message[400], details[32];
-  snprintf(details, sizeof details, "{\"exit_code\":%d}", code);
+  char type[32], message[400], details[64];
+  /* A retry keeps the failures that the script has handled (op/retry/retry_plan.c). */
+  snprintf(details, sizeof details, "{\"exit_code\":%d%s}", code,
+           call->may_fail ? "" : ",\"fails_run\":true");
   snprintf(type, sizeof type, "exit_%d", code ? code : 1);
   snprintf(message, sizeof message, "exit %d", code);
   struct concurrent_failure failure = {.type = ff_text(type),

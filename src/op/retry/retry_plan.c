@@ -11,6 +11,7 @@
  * - A step that started after a failure may have compensated for it. A plain retry is then rejected with a suggestion.
  *   The exceptions are failed_steps, a cleanup that ended with its own failure, and a request that may retry just the
  *   step that ended the run (retries_cause).
+ * - If a shell step has failed the run, the failures that the script had handled and continued from are kept.
  * - A step that the failure handler has undone is always cleared, even with `keep`. So are later rejections
  *   and timeouts.
  * - A wait whose timeout failed the run counts as a failed step.
@@ -248,7 +249,39 @@ static enum ff_rc reject_after_cleanup(struct retry_plan *p, const struct step *
   return rc;
 }
 
-/* A shell script doesn't name the step that ended it, but exits with the status of its last step. */
+/* `ff step` ends the details of a failure with this field unless the step has --may-fail. */
+static bool fails_shell_run(const struct step *s) {
+  const struct ff_str end = TEXT_LIT(",\"fails_run\":true}");
+  return s->state == FF_step_state_failed && text_starts_with(s->category, "exit_") &&
+         s->details.len > end.len &&
+         text_equal(text_of(s->details.ptr + s->details.len - end.len, end.len), end);
+}
+
+/* If a shell step has failed the run, returns the seq of the last step that didn't fail, and otherwise 0. */
+static uint64_t find_shell_progress(struct step_list steps) {
+  uint64_t progress = 0;
+  bool has_cause = false;
+  for (uint32_t i = 0; i < steps.count; i++) {
+    const struct step *s = steps.items[i];
+    has_cause |= fails_shell_run(s);
+    if (s->state != FF_step_state_failed && s->saved > progress) progress = s->saved;
+  }
+  return has_cause ? progress : 0;
+}
+
+/* Only cleanup starts after a step has failed a shell run. */
+static enum ff_rc reject_after_shell_cleanup(struct retry_plan *p, const struct step *failed,
+                                             const struct step *cleanup, struct ff_error *e) {
+  p->suggestion.needs_fresh = true;
+  enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
+                              "step \"" TEXT_FMT "\" ran after step \"" TEXT_FMT
+                              "\" failed, and may have undone earlier steps",
+                              TEXT_ARG(cleanup->name), TEXT_ARG(failed->name));
+  error_context(e, "fresh", "true");
+  return suggest(rc, name_of(failed), e);
+}
+
+/* A script whose failed steps all have --may-fail may still exit with the status of its last step. */
 static const struct step *find_exit_cause(const struct execution *x, struct step_list steps) {
   if (!text_equal_c(text_cut(x->failure_category, sizeof "exit_" - 1), "exit_")) return NULL;
   for (uint32_t i = 0; i < steps.count; i++) {
@@ -265,10 +298,12 @@ static enum ff_rc plan_without_failures(struct tx *tx, const struct execution *x
                     *latest = NULL; /* the first failure, and the last other step to start */
   p->keeps_request =
       p->phase.cancel == CANCEL_PHASE_CLEANING && run_has_failed(x) && !p->request.revokes;
+  uint64_t handled_before = p->request.args.failed_steps ? 0 : find_shell_progress(p->steps);
   for (uint32_t i = 0; i < p->steps.count; i++) {
     const struct step *s = p->steps.items[i];
     if (s->state != FF_step_state_failed && !cause_is_timeout_of(x, s)) continue;
     if (p->keeps_request && !step_follows_delivery(&p->phase, s)) continue;
+    if (s->saved < handled_before && !fails_shell_run(s)) continue;
     p->fates[i] = STEP_RETRIED;
     if (!first || s->saved < first->saved) first = s;
   }
@@ -286,6 +321,7 @@ static enum ff_rc plan_without_failures(struct tx *tx, const struct execution *x
   if (p->keeps_request && !p->phase.has_declined && cause == first) return FF_OK;
   if (!p->keeps_request) TRY(reject_after_cleanup(p, latest, e));
   if (p->request.args.failed_steps) return FF_OK;
+  if (fails_shell_run(first)) return reject_after_shell_cleanup(p, first, latest, e);
   return plan_after_handled_failure(tx, p, first, latest, cause, e);
 }
 

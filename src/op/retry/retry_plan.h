@@ -38,7 +38,7 @@ static inline struct retry_request retry_request_of_parent(uint8_t phase_flags, 
 struct retry_suggestion {
   struct ff_step_name from, alternative; /* for from_step and from_key */
   bool prefers_failed_steps;
-  bool needs_fresh; /* steps ran after a cancellation request, and may have undone the earlier ones */
+  bool needs_fresh; /* cleanup steps ran, and may have undone the earlier ones */
 };
 
 struct retry_plan {

@@ -29,12 +29,6 @@ true
 JOBS
 expect 0 run retry.txt -j 1 --retries 0
 
-# The suggested retry starts at the step that ended the script.
-echo 'ff step optional --may-fail -- false; ff step pay -- true; ff step mail -- false' >handled.txt
-expect 1 run handled.txt
-expect 1 run handled.txt --retry-failed
-has err '--from mail'
-
 # A runner releases a line that was added after it started, and the line is soon due for another runner.
 start_server --store-url memory:
 export FF_URL="http://127.0.0.1:$port"

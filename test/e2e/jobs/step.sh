@@ -84,8 +84,8 @@ echo 'sh behind.sh' >behind.txt
 expect 1 run behind.txt
 touch whole
 expect 1 run behind.txt --retry-failed
-has err 'started after step "broken" failed'
-has err '--from STEP'
+has err 'not retried'
+has out '--from broken'
 effects broken 1
 rows behind.txt
 expect 0 replay "$(json rows.jsonl '["execution_id"]')" --from broken
