@@ -76,7 +76,6 @@ static void begun_clear(struct begun *b) {
 }
 
 static const char *foreign_to(const char *name);
-static bool read_options(struct script *s, const char *path);
 
 /* An engine with the options of the script on its store. */
 static bool open_engine(struct script *s) {
@@ -110,7 +109,7 @@ struct script *script_open_for(const char *url, const char *name, const char *pa
   s->options.seed = 42;
   s->options.dev_mode = true;
   s->options.log = quiet;
-  if ((!path || read_options(s, path)) && open_engine(s)) {
+  if ((!path || script_read_options(path, &s->options)) && open_engine(s)) {
     set_variable(s, "store", name, NULL);
     set_variable(s, "foreign", foreign_to(name), NULL);
     return s;
@@ -554,40 +553,6 @@ static bool step_end(struct script *s, char *rest) {
 
 /* ---- other steps ---- */
 
-/* The options of ff_open a script may set. */
-static bool parse_options(struct script *s, char *rest) {
-  struct ff_open_options *o = &s->options;
-  for (char *word; (word = next_word(&rest));) {
-    char *value = strchr(word, '=');
-    if (!value) return fail(s, "options NAME=VALUE …");
-    *value++ = '\0';
-    long long n = strtoll(value, NULL, 10);
-    if (strcmp(word, "flow_partitions") == 0) o->flow_partitions = (uint32_t)n;
-    else if (strcmp(word, "retention_ms") == 0) o->retention_ms = n;
-    else if (strcmp(word, "auto_reclaim_delay_ms") == 0) o->auto_reclaim_delay_ms = n;
-    else if (strcmp(word, "max_payload_bytes") == 0) o->max_payload_bytes = (uint64_t)n;
-    else if (strcmp(word, "event_retention_ms") == 0) o->event_retention_ms = n;
-    else if (strcmp(word, "cascade_steps") == 0) o->cascade_steps = (uint32_t)n;
-    else if (strcmp(word, "max_stream_ops") == 0) o->max_stream_ops = (uint32_t)n;
-    else return fail(s, "no option %s", word);
-  }
-  return true;
-}
-
-/* They apply from the first engine on, because the store would remember the default retentions of an earlier one. */
-static bool read_options(struct script *s, const char *path) {
-  static char line[LINE_MAX_BYTES];
-  FILE *f = fopen(path, "r");
-  bool is_valid = f || fail(s, "cannot read the file");
-  while (is_valid && fgets(line, sizeof line, f)) {
-    line[strcspn(line, "\n")] = '\0';
-    if (strncmp(line, "options ", 8) == 0) is_valid = parse_options(s, line + 8);
-  }
-  if (f) fclose(f);
-  if (!is_valid) fprintf(stderr, "%s: %s\n", path, s->error);
-  return is_valid;
-}
-
 static bool step_save(struct script *s, char *rest) {
   char *name = next_word(&rest), *equals = next_word(&rest), *path = next_word(&rest);
   struct place place;
@@ -759,7 +724,7 @@ bool script_line(struct script *s, const char *text, int number) {
     step_tick(s);
     return true;
   }
-  if (strcmp(verb, "options") == 0) return true; /* see read_options */
+  if (strcmp(verb, "options") == 0) return true; /* see script_open_for */
   if (strcmp(verb, "repeat") == 0) return step_repeat(s, rest, number);
   if (strcmp(verb, "begin") == 0) return step_begin(s, rest);
   if (strcmp(verb, "end") == 0) return step_end(s, rest);

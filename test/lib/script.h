@@ -55,8 +55,10 @@ struct script;
 
 /* Opens a manual engine with an injected clock and a fixed seed on the store of the URL. */
 struct script *script_open(const char *url, const char *name);
-/* The same, with the `options` of the script in this file. */
+/* The same, with the `options` of the script in this file. They apply from the first engine on, because the store would
+ * remember the default retentions of an earlier one. */
 struct script *script_open_for(const char *url, const char *name, const char *path);
+bool script_read_options(const char *path, struct ff_open_options *);
 void script_close(struct script *);
 /* From now on its calls, but for those of `begin`, go through a server and a remote client; with TLS when
  * there is a folder of certificates (certificates.h). */
