@@ -1,8 +1,9 @@
 /*
  * Starts, watches, stops and reaps one command.
  *
- * A command has finished when its process group is empty. The group's ID can't be reused while it has a process, and
- * the group is signalled for only a few seconds after it was last seen.
+ * A command has finished when its process group is empty and it has no other descendants (descendants.h). The group's
+ * ID can't be reused while it has a process, and the group is signalled for only a few seconds after it was last
+ * seen.
  */
 #include "child.h"
 
@@ -47,6 +48,18 @@ void child_close(int *fd) {
   *fd = -1;
 }
 
+/* Scripts use the descriptors up to 9 for their own files. Sets errno on failure. */
+static bool open_lifeline(int *ours, int *theirs) {
+  int low = -1;
+  if (!child_pipe(ours, &low, true)) return false;
+  *theirs = low > 9 ? low : fcntl(low, F_DUPFD_CLOEXEC, 10);
+  if (*theirs != low) close(low);
+  if (*theirs >= 0) return true;
+  child_close(ours);
+  errno = EMFILE;
+  return false;
+}
+
 /* ---- starting ---- */
 
 struct launch {
@@ -54,6 +67,8 @@ struct launch {
   const struct guard *guard;
   char **shield; /* the shield's arguments; NULL = no shield */
   const char *own_program;
+  char *const *environment;
+  int lifeline; /* the command's end */
   pid_t parent;
 };
 
@@ -73,13 +88,14 @@ static int exec_command(void *user) {
   if (launch->guard) {
     setpgid(0, 0);
     guard_add(launch->guard, getpid());
+    (void)fcntl(launch->lifeline, F_SETFD, 0);
   }
   os_die_with_parent();
   if (getppid() != launch->parent) _exit(127); /* we died before the line above */
   cli_signals_hand_on();
   if (place_files(launch->program->files)) {
-    if (launch->shield) execve(launch->own_program, launch->shield, launch->program->environment);
-    os_exec(launch->program->path, launch->program->argv, launch->program->environment);
+    if (launch->shield) execve(launch->own_program, launch->shield, launch->environment);
+    os_exec(launch->program->path, launch->program->argv, launch->environment);
   }
   return errno;
 }
@@ -95,13 +111,21 @@ static int reap(struct child *child) {
 
 int child_start(struct child *child, const struct guard *guard,
                 const struct child_program *program) {
-  struct launch launch = {.program = program, .guard = guard, .parent = getpid()};
+  struct launch launch = {.program = program, .guard = guard, .lifeline = -1, .parent = getpid()};
+  *child = (struct child){.pidfd = -1, .guard = guard, .lifeline = -1, .kill_at = INT64_MAX};
+  if (guard && !open_lifeline(&child->lifeline, &launch.lifeline)) return errno;
+  char **marked =
+      guard ? descendants_mark(child->mark, guard->pid, launch.lifeline, program->environment)
+            : NULL;
+  launch.environment = marked ? marked : program->environment;
   if (program->shielded) launch.shield = shield_arguments(program->path, program->argv);
   if (launch.shield) launch.own_program = os_own_program();
   int failed;
-  *child = (struct child){.pidfd = -1, .guard = guard, .kill_at = INT64_MAX};
   child->pid = os_spawn(exec_command, &launch, &failed);
   free(launch.shield);
+  free(marked);
+  child_close(&launch.lifeline);
+  if (failed) child_close(&child->lifeline);
   if (child->pid > 0 && failed) {
     if (guard) guard_remove(guard, child->pid);
     reap(child);
@@ -118,9 +142,9 @@ bool child_may_start_later(int failed) {
 
 /* ---- ending ---- */
 
-/* Signals the whole process group if the command has its own. */
+/* Signals all of the command's processes if it has its own group. */
 static void send_signal(const struct child *child, int number) {
-  if (child->guard) kill(-child->pid, number);
+  if (child->guard) descendants_signal(child->mark, child->pid, number);
   else if (!child->exited) kill(child->pid, number);
 }
 
@@ -169,27 +193,48 @@ static void take_all(const struct child_care *care) {
       care->streams[i].take(care->user);
 }
 
-static void wait_once(const struct child *child, const struct child_care *care, int64_t next) {
-  struct pollfd fds[STREAMS_MAX + 3];
-  for (size_t i = 0; i < care->count; i++)
-    fds[i] = (struct pollfd){*care->streams[i].fd, care->streams[i].events, 0};
-  fds[care->count] = (struct pollfd){child->pidfd, POLLIN, 0};
-  for (size_t i = 0; i < 2; i++)
-    fds[care->count + 1 + i] = (struct pollfd){child->ending ? -1 : care->wake[i], POLLIN, 0};
-  if (os_poll(fds, care->count + 3, poll_timeout(child, next)) <= 0) return;
-  for (size_t i = 0; i < care->count; i++)
-    if (fds[i].revents) care->streams[i].take(care->user);
+static void read_lifeline(struct child *child) {
+  char bytes[64];
+  ssize_t got = child->lifeline < 0 ? -1 : read(child->lifeline, bytes, sizeof bytes);
+  if (got == 0) child_close(&child->lifeline);
+  if (got > 0 && !child->leftovers_since) child->leftovers_since = cli_monotonic_ms();
 }
 
-/* Waits for the processes that an exited command has left in its group. Returns false if some are still running. */
+static void wait_once(struct child *child, const struct child_care *care, int64_t next) {
+  struct pollfd fds[STREAMS_MAX + 4];
+  for (size_t i = 0; i < care->count; i++)
+    fds[i] = (struct pollfd){*care->streams[i].fd, care->streams[i].events, 0};
+  fds[care->count] = (struct pollfd){child->lifeline, POLLIN, 0};
+  fds[care->count + 1] = (struct pollfd){child->pidfd, POLLIN, 0};
+  for (size_t i = 0; i < 2; i++)
+    fds[care->count + 2 + i] = (struct pollfd){child->ending ? -1 : care->wake[i], POLLIN, 0};
+  if (os_poll(fds, care->count + 4, poll_timeout(child, next)) <= 0) return;
+  for (size_t i = 0; i < care->count; i++)
+    if (fds[i].revents) care->streams[i].take(care->user);
+  if (fds[care->count].revents) read_lifeline(child);
+}
+
+/* Searches outside the group only if some process still has one of the command's pipes. */
+static bool has_processes(struct child *child, const struct child_care *care) {
+  if (os_group_is_running(child->pid)) return true;
+  read_lifeline(child);
+  take_all(care);
+  return (child->lifeline >= 0 || is_open(care)) && descendants_are_running(child->mark);
+}
+
+static bool are_leftovers_overdue(struct child *child) {
+  int64_t now = cli_monotonic_ms();
+  if (atomic_load(&child->awaited_count)) child->leftovers_since = now;
+  child->had_leftovers = now >= child->leftovers_since + CHILD_LEFTOVER_MS;
+  return child->had_leftovers;
+}
+
+/* Waits for the processes that an exited command has left. Returns false if some are still running. */
 static bool await_leftovers(struct child *child, const struct child_care *care) {
-  int64_t since = cli_monotonic_ms();
-  for (int64_t pause_ms = 1; os_group_is_running(child->pid);) {
+  if (!child->leftovers_since) child->leftovers_since = cli_monotonic_ms();
+  for (int64_t pause_ms = 1; has_processes(child, care);) {
     int64_t next = care->look(care->user), now = cli_monotonic_ms();
-    if (child->ending) return false;
-    if (atomic_load(&child->awaited_count)) since = now;
-    child->had_leftovers = now >= since + CHILD_LEFTOVER_MS;
-    if (child->had_leftovers) return false;
+    if (child->ending || are_leftovers_overdue(child)) return false;
     wait_once(child, care, next < now + pause_ms ? next : now + pause_ms);
     if (pause_ms < ENDING_MS) pause_ms *= 2;
   }
@@ -198,11 +243,20 @@ static bool await_leftovers(struct child *child, const struct child_care *care) 
 
 int child_watch(struct child *child, const struct child_care *care) {
   int status = 0;
+  bool is_empty = false;
   for (;;) {
     int64_t next = child->exited && !child->ending ? 0 : care->look(care->user);
-    if (care->wake[0] < 0 && next > cli_monotonic_ms() + ENDING_MS)
-      next = cli_monotonic_ms() + ENDING_MS; /* there was no descriptor left to wake us */
+    bool awaits_jobs = child->leftovers_since && !child->exited && !child->ending;
+    /* No event marks the time limit of the jobs, and there may have been no descriptor left to wake us. */
+    if ((awaits_jobs || care->wake[0] < 0) && next > cli_monotonic_ms() + ENDING_MS)
+      next = cli_monotonic_ms() + ENDING_MS;
     if (is_over(child, care)) break;
+    if (awaits_jobs && are_leftovers_overdue(child)) {
+      send_signal(child, SIGKILL);
+      (void)reap(child);
+      status = CHILD_LEFTOVER_STATUS << 8;
+      break;
+    }
     if (cli_monotonic_ms() >= child->kill_at) {
       send_signal(child, SIGKILL);
       child->killed = true;
@@ -212,12 +266,15 @@ int child_watch(struct child *child, const struct child_care *care) {
     if (child->exited || !os_child_has_exited(child->pid)) continue;
     status = reap(child);
     if (!child->guard || child->ending || !WIFEXITED(status)) continue;
-    if (!await_leftovers(child, care) && !status) status = CHILD_LEFTOVER_STATUS << 8;
+    is_empty = await_leftovers(child, care);
+    if (!is_empty && !status) status = CHILD_LEFTOVER_STATUS << 8;
   }
   if (child->guard) {
-    send_signal(child, SIGKILL);
+    if (is_empty) kill(-child->pid, SIGKILL);
+    else send_signal(child, SIGKILL);
     guard_remove(child->guard, child->pid);
   }
+  child_close(&child->lifeline);
   take_all(care);
   return status;
 }

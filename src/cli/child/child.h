@@ -7,6 +7,7 @@
 #ifndef CLI_CHILD_CHILD_H
 #define CLI_CHILD_CHILD_H
 
+#include "descendants.h"
 #include "guard.h"
 
 #include "base/os/socket.h"
@@ -51,6 +52,9 @@ struct child {
   pid_t pid;
   int pidfd; /* -1 if the kernel doesn't support it */
   const struct guard *guard;
+  char mark[DESCENDANTS_MARK_SIZE];
+  int lifeline; /* our end; -1 = closed */
+  int64_t leftovers_since; /* monotonic ms since which only background processes run; 0 = not yet */
   bool exited, killed;
   bool had_leftovers; /* its background processes were killed after CHILD_LEFTOVER_MS */
   atomic_int awaited_count; /* while other threads keep it above 0, those processes have no time limit */
@@ -89,12 +93,12 @@ struct child_care {
   void *user;
 };
 
-/* Waits for the command and the rest of its group, drains its pipes and reaps it. Returns the status from waitpid. If
+/* Waits for the command and its descendants, drains its pipes and reaps it. Returns the status from waitpid. If
  * background processes had to be stopped, a status of 0 becomes an exit with CHILD_LEFTOVER_STATUS. */
 int child_watch(struct child *child, const struct child_care *care);
-/* Asks the whole group to stop, and kills it after the grace period. Later calls can only shorten that period. */
+/* Asks all its processes to stop, and kills them after the grace period. Later calls can only shorten that period. */
 void child_end(struct child *child, int64_t grace_ms);
-/* Kills the whole group without warning. */
+/* Kills all its processes without warning. */
 void child_kill(struct child *child);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "base/os/process.h"
 #include "cli/folder.h"
+#include "descendants.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -59,14 +60,20 @@ static void detach(void) {
 static _Noreturn void watch(int fd, const char *folder) {
   static int32_t groups[GUARD_GROUPS_MAX];
   struct message message;
+  pid_t session = getsid(0);
+  bool has_commands = false;
   detach();
   for (;;) {
     ssize_t got = read(fd, &message, sizeof(message));
     if (got == (ssize_t)sizeof(message)) note(groups, &message);
     else if (got >= 0 || errno != EINTR) break;
   }
+  for (size_t i = 0; i < GUARD_GROUPS_MAX; i++) has_commands |= groups[i] > 1;
+  /* The first search needs living parents. The second finds a process that has changed its group meanwhile. */
+  if (has_commands) descendants_kill_all(getpid(), session);
   for (size_t i = 0; i < GUARD_GROUPS_MAX; i++)
     if (groups[i] > 1) kill(-groups[i], SIGKILL);
+  if (has_commands) descendants_kill_all(getpid(), session);
   folder_remove(folder);
   _exit(0);
 }
