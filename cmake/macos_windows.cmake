@@ -41,7 +41,7 @@ if(WIN32)
   list(FILTER sources EXCLUDE REGEX "/src/cli/(child/|task/|work/|step/|folder\\.c)")
   list(FILTER sources EXCLUDE REGEX "/src/cli/run/")
   # Other commands read job files, flow files and their stored runs too.
-  foreach(reader bashism file interpreter kept_progress kept_steps shell undefined_steps versions walk)
+  foreach(reader background bashism file interpreter kept_progress kept_steps shell undefined_steps versions walk)
     list(APPEND sources ${PROJECT_SOURCE_DIR}/src/cli/run/${reader}.c)
   endforeach()
   target_compile_definitions(ff_options INTERFACE _WIN32_WINNT=0x0A00 WIN32_LEAN_AND_MEAN NOGDI NOMINMAX

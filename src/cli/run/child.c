@@ -2,9 +2,9 @@
  * The command of a line: its environment, its output, and why it ended.
  */
 #include "cli/child/child.h"
+#include "background.h"
 #include "base/os/file.h"
 #include "flow.h"
-#include "shell.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -95,15 +95,13 @@ static int start_shell(struct command *c, struct arena *arena, struct ff_bytes c
   memcpy(argv + 1, interpreter->options, interpreter->option_count * sizeof *argv);
   rest[0] = script_path;
   int script = -1;
-  const char *suffix = shell_await_suffix(command.ptr, command.len);
-  char *text = arena_zalloc(arena, command.len + strlen(suffix) + 1);
-  memcpy(text, command.ptr, command.len);
-  memcpy(text + command.len, suffix, strlen(suffix) + 1);
-  command = (struct ff_bytes){text, command.len + strlen(suffix)};
+  struct ff_str text =
+      background_script(arena, interpreter->path, (struct ff_str){command.ptr, command.len});
+  command = (struct ff_bytes){text.ptr, text.len};
   if (command.len <= ARGUMENT_MAX) {
     rest[0] = option;
     rest[1] = ends_options; /* a command may begin with '-' */
-    rest[2] = text;
+    rest[2] = (char *)text.ptr;
   } else {
     script = script_file(command);
     if (script < 0) return errno;

@@ -22,13 +22,13 @@ struct shell {
   const char *text;
   size_t len, at;
   unsigned depth;
-  bool lenient;          /* the end of the text closes here-documents */
-  bool dangling;         /* the text ends in a backslash that joins lines */
-  bool is_in_background; /* the last token was `&` */
+  bool lenient;  /* the end of the text closes here-documents */
+  bool dangling; /* the text ends in a backslash that joins lines */
   struct document documents[DOCUMENTS_MAX];
   size_t document_count;
   struct shell_problem *problem;
-  struct bashisms *found; /* NULL: not wanted */
+  struct bashisms *found;  /* NULL: not wanted */
+  struct shell_jobs *jobs; /* NULL: not wanted, or inside parentheses */
 };
 
 /* What ends a list of commands. */
@@ -502,8 +502,31 @@ static bool ended(struct shell *r, const struct state *s, size_t begin, const ch
   return true;
 }
 
+/* Whether the rest of the word closes a bracket, as it does after the `&` of bash's `a[i&1]=x`. */
+static bool is_in_subscript(const struct shell *r) {
+  size_t by = 0;
+  while (!strchr(" \t\n[]", ahead(r, by))) by++;
+  return ahead(r, by) == ']';
+}
+
+/* After the token that began at `begin`. A compound command ends as its last inner command does. */
+static void record_job(struct shell *r, size_t begin, bool closes) {
+  static const char *const openers[] = {"for", "while", "until", "if", "{"};
+  const char *text = r->text + begin;
+  size_t len = r->at - begin;
+  bool is_job = len == 1 && *text == '&' && !is_in_subscript(r);
+  if (is_job) r->jobs->ends[r->jobs->count++] = r->at;
+  for (size_t i = 0; i < CLI_COUNT(openers); i++) {
+    size_t size = strlen(openers[i]);
+    if (len > size && memcmp(text, openers[i], size) == 0 && strchr(" \t\n(", text[size])) return;
+  }
+  if (!closes) r->jobs->ends_in_background = is_job;
+}
+
 static bool list(struct shell *r, enum end end, size_t begin, const char *opener) {
   struct state s = {.end = end, .first = true};
+  struct shell_jobs *jobs = r->jobs;
+  if (end == END_PAREN) r->jobs = NULL;
   if (!deeper(r)) return false;
   while (!s.over) {
     skip_blanks(r);
@@ -512,15 +535,16 @@ static bool list(struct shell *r, enum end end, size_t begin, const char *opener
       break;
     }
     if (r->text[r->at] != '\n') {
-      bool is_ampersand = is(r, "&") && !is(r, "&&") && !is(r, "&>");
+      size_t at = r->at;
       if (!token(r, &s)) return false;
-      r->is_in_background = is_ampersand;
+      if (r->jobs) record_job(r, at, s.over);
       continue;
     }
     if (!new_line(r)) return false;
     s.first = true;
     if (end == END_LINE && !s.wanted) break;
   }
+  r->jobs = jobs;
   r->depth--;
   return true;
 }
@@ -542,11 +566,10 @@ bool shell_text(const char *text, size_t len, struct shell_problem *problem) {
   return list(&r, END_TEXT, 0, "");
 }
 
-const char *shell_await_suffix(const char *text, size_t len) {
+void shell_find_jobs(const char *text, size_t len, struct shell_jobs *jobs) {
   struct shell_problem ignored;
-  struct shell r = {.text = text, .len = len, .lenient = true, .problem = &ignored};
-  if (!memchr(text, '&', len) || !list(&r, END_TEXT, 0, "") || !r.is_in_background) return "";
-  return "\nwait \"$!\"; set -- \"$?\"; wait; exit \"$1\"";
+  struct shell r = {.text = text, .len = len, .problem = &ignored, .jobs = jobs};
+  if (!list(&r, END_TEXT, 0, "") || r.dangling) *jobs = (struct shell_jobs){0};
 }
 
 void shell_find_bashisms(const char *text, size_t len, struct bashisms *found) {

@@ -8,8 +8,8 @@
 
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/run/background.h"
 #include "cli/run/interpreter.h"
-#include "cli/run/shell.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -104,7 +104,9 @@ static size_t offset_of(const struct crontab *tab, const char *at) {
 
 static void read_variable(struct crontab *tab, struct ff_str name, struct ff_str value) {
   if (text_equal(name, ff_text("CRON_TZ"))) tab->defaults.zone = value;
-  if (text_equal(name, ff_text("SHELL"))) tab->shell = quote(tab, value);
+  if (text_equal(name, ff_text("SHELL")))
+    tab->shell =
+        memcpy(arena_zalloc(&tab->reader->file->arena, value.len + 1), value.ptr, value.len);
   if (text_equal(name, ff_text("MAILTO")) && value.len)
     run_warn(tab->reader, offset_of(tab, name.ptr),
              "MAILTO has no effect; a command's output is stored as the result of its run");
@@ -211,12 +213,12 @@ static void read_job(struct crontab *tab, struct ff_str line) {
   } else if (unescape_command(tab, written, &command) &&
              (tab->shell ||
               interpreter_check(reader->shell, reader, command, offset_of(tab, written.ptr)))) {
-    const char *awaited = join(
-        tab, (const char *[]){command.ptr, shell_await_suffix(command.ptr, command.len), NULL});
+    const char *shell = tab->shell ? tab->shell : INTERPRETER_DEFAULT;
+    struct ff_str awaited = background_script(&reader->file->arena, shell, command);
     const char *script =
         join(tab, (const char *[]){"cd; exec env ", tab->assignments,
-                                   tab->shell ? tab->shell : INTERPRETER_DEFAULT, " -c ",
-                                   quote(tab, ff_text(awaited)), " </dev/null\n", NULL});
+                                   tab->shell ? quote(tab, ff_text(shell)) : shell, " -c ",
+                                   quote(tab, awaited), " </dev/null\n", NULL});
     warn_about_user_column(tab, written);
     schedule.name = ff_text(name_schedule(tab, command));
     schedule.input_payload = (struct ff_bytes){script, strlen(script)};

@@ -29,7 +29,7 @@ expect 0 --url sqlite:work.db get leak
 has out 'exit 70'
 
 # An interrupted line is not complete, although its shell has exited with 0.
-echo '[ -e resumed ] || { sleep 3600 & }; echo $$ >pid; mv pid shell' >stopped.txt
+echo '[ -e resumed ] || (sleep 3600 &); echo $$ >pid; mv pid shell' >stopped.txt
 "$FF" run stopped.txt >out 2>err &
 runner=$!
 ids="$ids $runner"
