@@ -86,8 +86,11 @@ int interpreter_choose_for_flow(const struct cli *cli, struct interpreter *shell
   if (!shell->chosen && !find_program("bash", shell->path))
     return cli_usage(cli, "bash was not found; install it, or pass --shell 'sh -e'");
   if (shell->option_count || strcmp(strrchr(shell->path, '/') + 1, "bash") != 0) return CLI_OK;
+  /* inherit_errexit applies -e inside $(...). Bash 3.2, which macOS has, would reject the option. */
+  bool can_inherit = script_succeeds(shell, "shopt -s inherit_errexit");
   /* With xpg_echo, echo expands backslashes as it does in /bin/sh. */
-  snprintf(shell->words, sizeof shell->words, "-e -o pipefail%s",
+  snprintf(shell->words, sizeof shell->words, "-e -o pipefail%s%s",
+           can_inherit ? " -O inherit_errexit" : "",
            shell->chosen ? "" : " -O xpg_echo");
   (void)add_options(shell, shell->words);
   return CLI_OK;
