@@ -38,6 +38,8 @@ struct step {
   const char *name, *key;
   int64_t retries;
   bool reads; /* standard input */
+  int input_pipe; /* that input, until it has no writers left; -1 = none */
+  int64_t input_ended_at; /* monotonic ms; 0 = not known */
   bool may_fail, cleanup;
   char **command;
   struct task_client runner;
@@ -134,6 +136,13 @@ static int64_t stop_if_disconnected(void *user) {
   return INT64_MAX;
 }
 
+/* A step that fails after this time has not written to the input. */
+static void note_input_end(void *user) {
+  struct step *step = user;
+  step->input_pipe = -1;
+  step->input_ended_at = cli_monotonic_ms();
+}
+
 /* Returns 0 or an errno value. */
 static int start(struct step *step) {
   extern char **environ;
@@ -150,8 +159,9 @@ static int start(struct step *step) {
 
 /* Returns the exit code, or -1 if the command could not be started. */
 static int run_try(struct step *step) {
-  struct child_stream stream = {&step->out, POLLIN, take_output};
-  struct child_care care = {&stream, 1, {step->runner.fd, -1}, stop_if_disconnected, step};
+  struct child_stream streams[] = {{&step->out, POLLIN, take_output},
+                                   {&step->input_pipe, 0, note_input_end}};
+  struct child_care care = {streams, 2, {step->runner.fd, -1}, stop_if_disconnected, step};
   step->size = 0;
   int status = start(step);
   if (status) {
@@ -217,6 +227,7 @@ static int run_tries(struct step *step, struct task_message *answer) {
     task_message_add(&ended, "ask", "end");
     task_message_add_number(&ended, "exit", code);
     task_message_add_number(&ended, "cut", cut);
+    task_message_add_number(&ended, "input_ended_at", step->input_ended_at);
     ended.bytes = step->output;
     ended.size = cut ? 0 : step->size;
     task_message_fini(answer);
@@ -237,6 +248,9 @@ static int run_in_task(struct step *step) {
   task_message_add_number(&question, "may_fail", step->may_fail);
   task_message_add_number(&question, "cleanup", step->cleanup);
   task_message_add_number(&question, "stdin", step->reads);
+  int64_t pipe_id = step->reads ? task_pipe_id(STDIN_FILENO) : 0;
+  task_message_add_number(&question, "input_pipe", pipe_id);
+  step->input_pipe = pipe_id ? STDIN_FILENO : -1;
   catch_signals();
   call_runner(step, &question, &answer);
   code = run_tries(step, &answer);

@@ -47,6 +47,7 @@ void task_client_begin(struct task_message *question, const char *what, const ch
   task_message_add_number(question, "task", task ? strtoll(task, NULL, 10) : 0);
   task_message_add(question, "name", name);
   task_message_add(question, "key", key);
+  task_message_add_number(question, "output_pipe", task_pipe_id(STDOUT_FILENO));
   if (within) task_message_add(question, "within", within);
 }
 

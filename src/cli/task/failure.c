@@ -10,9 +10,10 @@
 void task_note_failure(const struct task_call *call, int code, bool is_final, const char *reason) {
   struct task_failure *failure = &call->task->failure;
   if (call->may_fail) return;
+  if (code < 1 || code > 255) code = 1;
   pthread_mutex_lock(&call->server->lock);
   if (!failure->code) {
-    *failure = (struct task_failure){.code = code > 0 && code < 256 ? code : 1};
+    *failure = (struct task_failure){.code = code};
     snprintf(failure->name, sizeof failure->name, "%s", call->name);
     snprintf(failure->reason, sizeof failure->reason, "step \"%s\" failed: %.400s", call->name,
              reason);
@@ -20,6 +21,7 @@ void task_note_failure(const struct task_call *call, int code, bool is_final, co
   }
   failure->is_final |= is_final;
   pthread_mutex_unlock(&call->server->lock);
+  task_mark_dependents(call, code);
 }
 
 static void reply_rejected(struct task_message *answer, const char *why, int code) {
@@ -45,7 +47,22 @@ static bool reject_after_failure(const struct task_call *call, struct task_messa
              "\"%s\"",
              failure.name, call->name, failure.name);
   else snprintf(why, sizeof why, "can't start after an earlier error: %s", failure.reason);
+  task_mark_dependents(call, CLI_USAGE);
   reply_rejected(answer, why, CLI_USAGE);
+  return true;
+}
+
+/* The step gets no outcome, so every kind of retry runs it again. */
+bool task_reject_dependent_result(struct task_call *call, const struct task_message *asked,
+                                  struct task_message *answer) {
+  char why[400];
+  struct task_dependency failed =
+      task_find_failed_dependency(call, task_message_number(asked, "input_ended_at"));
+  if (!failed.code) return false;
+  snprintf(why, sizeof why, "not saved, because it depends on step \"%s\", which did not complete",
+           failed.name);
+  task_mark_dependents(call, failed.code);
+  reply_rejected(answer, why, failed.code);
   return true;
 }
 

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 void task_message_fini(struct task_message *m) {
   free(m->texts);
@@ -42,6 +43,12 @@ const char *task_message_text(const struct task_message *m, const char *name) {
 int64_t task_message_number(const struct task_message *m, const char *name) {
   int64_t value;
   return cli_parse_number(task_message_text(m, name), 0, INT64_MAX, &value) ? value : 0;
+}
+
+int64_t task_pipe_id(int fd) {
+  struct stat file;
+  if (fstat(fd, &file) != 0 || !(S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode))) return 0;
+  return (int64_t)(file.st_ino % INT64_MAX) + 1;
 }
 
 /* ---- on a socket ---- */

@@ -11,6 +11,7 @@
 enum { TASK_TEXTS_MAX = 64 * 1024, TASK_BYTES_MAX = 16 << 20 };
 enum { TASK_TRY_LATER = 75 };  /* the exit code of a step that lacked the resources to start */
 enum { TASK_IS_TO_END = 143 }; /* the exit code of a step that may not start, as after SIGTERM */
+enum { TASK_KILLED = 137 };    /* the exit code of a step whose client has vanished, as after SIGKILL */
 
 /* Initialize to zero, and free with task_message_fini. */
 struct task_message {
@@ -27,6 +28,9 @@ void task_message_add_number(struct task_message *message, const char *name, int
 const char *task_message_text(const struct task_message *message, const char *name);
 /* Returns 0 if the field is missing. */
 int64_t task_message_number(const struct task_message *message, const char *name);
+
+/* Identifies a pipe in a message. Returns 0 for any other file. Some shells use sockets for pipelines. */
+int64_t task_pipe_id(int fd);
 
 /* False when the other end is gone. */
 bool task_message_send(int fd, const struct task_message *message);

@@ -12,7 +12,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -92,6 +91,9 @@ static void take_message(struct task_call *call, const struct task_message *aske
   if (!call->task) {
     cli_line(ff_text(task_message_text(asked, "name")), call->name, sizeof call->name);
     call->may_fail = task_message_number(asked, "may_fail");
+    cli_str(ff_text(task_message_text(asked, "within")), call->within, sizeof call->within);
+    call->input_pipe = task_message_number(asked, "input_pipe");
+    call->output_pipe = task_message_number(asked, "output_pipe");
   }
   if (!call->task && !find_task(call, (uint64_t)task_message_number(asked, "task")))
     task_message_add(answer, "state", "gone");
@@ -129,7 +131,7 @@ static void *serve(void *user) {
   }
   if (call->runs) { /* only this thread changes `runs` */
     note_cut_step(call);
-    task_note_failure(call, 128 + SIGKILL, false, "it was killed before its result was saved");
+    task_note_failure(call, TASK_KILLED, false, "it was killed before its result was saved");
   }
   pthread_mutex_lock(&server->lock);
   struct task_call **at = &server->calls;

@@ -74,6 +74,13 @@ struct task_verdict task_apply_steps(const struct task *task, int status);
 
 /* ---- step.c ---- */
 
+/* A failed step that another step encloses, or may have read from. */
+struct task_dependency {
+  int code;          /* its exit code; 0 = there is none */
+  int64_t failed_at; /* monotonic ms; an input that ended earlier came from elsewhere */
+  char name[FF_STEP_NAME_MAX + 1];
+};
+
 /* One connection. */
 struct task_call {
   struct task_call *next;
@@ -82,10 +89,12 @@ struct task_call {
   int fd;
   bool runs; /* the step is running or backing off; under the server's lock */
   bool reads_input; /* the same; the step may be part of a pipeline */
+  struct task_dependency failed_dependency; /* under the server's lock */
   /* The requested step: */
   struct ff_step_run *step;
   char name[FF_STEP_NAME_MAX + 1];
-  bool is_nested; /* in another step */
+  char within[64];                 /* the idempotency key of the enclosing step, or "" */
+  int64_t input_pipe, output_pipe; /* from task_pipe_id */
   bool may_fail;
   int64_t retries;
 };
@@ -113,10 +122,21 @@ void task_reject_step(const struct task_call *call, const char *why, struct task
 bool task_step_may_begin(const struct task_call *call, const struct task_message *asked,
                          struct task_message *answer);
 
+/* Responds that the result isn't saved, and returns true, if the step depends on a failed step. */
+bool task_reject_dependent_result(struct task_call *call, const struct task_message *asked,
+                                  struct task_message *answer);
+
+/* ---- dependents.c ---- */
+
+/* Call when a step fails or can't start, before responding to it. */
+void task_mark_dependents(const struct task_call *call, int code);
+/* `input_ended_at`: when the last writer closed the step's input, in monotonic ms; 0 = not known. */
+struct task_dependency task_find_failed_dependency(struct task_call *call, int64_t input_ended_at);
+
 /* ---- wait.c ---- */
 
 /* Whether the request comes from the command of a running step. */
-bool task_is_within_step(const struct task_call *call, const struct task_message *asked);
+bool task_is_within_step(const struct task_call *call);
 /* Waits until no other step of the task is running, and holds new ones back until task_end_wait.
  * False if the task is already over. `over`: the command may continue. */
 bool task_begin_wait(struct task_call *call);

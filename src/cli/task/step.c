@@ -110,7 +110,7 @@ bool task_step_open(struct task_call *call, enum ff_step_kind kind,
 
 /* A step that encloses this one, or shares a pipeline with it, can't finish unless this one runs. */
 static bool is_needed_by_running_step(const struct task_call *call) {
-  bool is_needed = call->is_nested;
+  bool is_needed = task_is_within_step(call);
   pthread_mutex_lock(&call->server->lock);
   for (const struct task_call *other = call->server->calls; other; other = other->next)
     if (other != call && other->task == call->task && other->runs)
@@ -164,7 +164,6 @@ void task_step_begin(struct task_call *call, const struct task_message *asked,
     return;
   call->retries = task_message_number(asked, "retries");
   call->reads_input = task_message_number(asked, "stdin");
-  call->is_nested = task_is_within_step(call, asked);
   begin_attempt(call, answer);
 }
 
@@ -223,6 +222,10 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
   struct ff_error error;
   if (has_failed && call->task->child->ending) {
     reply_gone(answer);
+    return;
+  }
+  if (task_reject_dependent_result(call, asked, answer)) {
+    stop_running(call);
     return;
   }
   pthread_mutex_lock(&call->task->steps_lock);

@@ -19,12 +19,11 @@ static bool task_has_running_step(const struct task_call *call) {
   return other != NULL;
 }
 
-bool task_is_within_step(const struct task_call *call, const struct task_message *asked) {
-  const char *effect_key = task_message_text(asked, "within");
+bool task_is_within_step(const struct task_call *call) {
   pthread_mutex_lock(&call->server->lock);
   const struct task_call *other = call->server->calls;
   while (other && (other->task != call->task || !other->runs ||
-                   strcmp(other->step->effect_key, effect_key) != 0))
+                   strcmp(other->step->effect_key, call->within) != 0))
     other = other->next;
   pthread_mutex_unlock(&call->server->lock);
   return other != NULL;
@@ -91,7 +90,7 @@ void task_wait(struct task_call *call, const struct task_message *asked,
     task_reject_step(call, "the question must be UTF-8 text of at most 4096 bytes", answer);
     return;
   }
-  if (task_is_within_step(call, asked)) { /* waiting for that step to finish would deadlock */
+  if (task_is_within_step(call)) { /* waiting for that step to finish would deadlock */
     task_reject_step(call,
                      "cannot wait inside ff step, because waiting suspends the whole run; move the "
                      "wait before or after that step",

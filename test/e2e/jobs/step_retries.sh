@@ -11,7 +11,7 @@ fails() {
   : >effects
   job=$((${number:-0} + 1)).txt number=$((${number:-0} + 1))
   for name in $1; do touch "$name.broken"; done
-  printf '%s\n' "$2" >"$job"
+  printf '%s\n' "$2" | paste -sd ' ' >"$job"
   expect 1 run "$job" --retries 0
   rm -f ./*.broken
 }
@@ -41,6 +41,27 @@ expect 1 run "$job" --retry-failed
 hasnt err from_step
 follow 'if nothing was undone' 'then resume'
 did 'order undo pay'
+
+# A step that read from a failed step, or enclosed it, is repeated. The failure waits until the reader has started.
+printf '#!/bin/sh\n%s\n' 'until test -e "$1"; do sleep 0.02; done' >bin/await
+chmod +x bin/await
+for between in '' 'cat |'; do
+  rm -f reading uploaded
+  fails dump "ff step dump -- sh -c 'await reading; did dump' | $between ff step upload --stdin -- sh -c 'touch reading; cat >uploaded'"
+  follow 'retry them'
+  equal "$(cat uploaded)" dump 'the upload'
+done
+fails inner 'ff step outer -- sh -c "ff step middle --may-fail -- sh -c \"ff step inner -- did inner; true\"; true"'
+follow 'retry them'
+did inner
+
+# Concurrent steps that don't depend on the failed step are saved, even in a pipeline.
+fails dump 'ff step plain -- sh -c "touch began; await failed; did kept" &
+ff step source -- await failed | ff step sink --stdin -- sh -c "touch sinking; cat; did kept" &
+echo text | ff step reader --stdin -- sh -c "cat; sleep 0.2; touch read; await failed; did kept" &
+{ ff step dump -- sh -c "await began; await sinking; await read; did dump"; touch failed; } | cat; wait'
+follow 'retry them'
+did 'kept kept kept dump'
 
 # A cancelled line needs --force.
 fails '' 'test -e cancelled || { touch cancelled; ff cancel "$FF_EXECUTION_ID"; sleep 60; }; did again'
