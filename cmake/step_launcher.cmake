@@ -7,7 +7,7 @@ endif()
 file(RELATIVE_PATH bin_from_launcher ${CMAKE_INSTALL_FULL_LIBDIR}/flowfabric ${CMAKE_INSTALL_FULL_BINDIR})
 set(sources ${cli_sources})
 list(FILTER sources INCLUDE REGEX
-  "/(step/(launcher|step)|task/(client|message)|child/(child|descendants|guard|shield|signals)|args|fail|help|hide|values|text|style|out)\\.c$")
+  "/(step/(launcher|leftovers|step)|task/(client|message)|child/(child|descendants|guard|shield|signals)|args|fail|help|hide|values|text|style|out)\\.c$")
 add_executable(ff-step ${sources})
 target_compile_definitions(ff-step PRIVATE "FF_BIN_FROM_LAUNCHER=\"${bin_from_launcher}\"")
 target_compile_options(ff-step PRIVATE -ffunction-sections -fdata-sections)

@@ -11,6 +11,7 @@
 #include "cli/output/out.h"
 #include "cli/child/signals.h"
 #include "cli/task/client.h"
+#include "leftovers.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,7 +32,7 @@ static const struct cli_option options[] = {
     {NULL, 0, NULL, NULL},
 };
 
-enum { RETRIES_MAX = 1000, READ_SIZE = 65536 };
+enum { RETRIES_MAX = 1000, READ_SIZE = 65536, LEFTOVER_POLL_MS = 100 };
 
 struct step {
   struct cli *cli;
@@ -46,6 +47,7 @@ struct step {
   /* The current attempt: */
   struct child child;
   int out;
+  bool had_leftovers; /* the command succeeded, but its background processes had to be killed */
   bool shows; /* stream the output instead of printing it at the end */
   char *output;
   size_t size, capacity; /* size exceeds the limit by at most one */
@@ -130,10 +132,37 @@ static void take_output(void *user) {
 /* ---- one attempt ---- */
 
 /* The runner sends only responses, so a readable socket means that the connection was closed. */
-static int64_t stop_if_disconnected(void *user) {
+static int64_t supervise_command(void *user) {
   struct step *step = user;
   if (os_peek(step->runner.fd) == 0) child_end(&step->child, CHILD_GRACE_MS);
-  return INT64_MAX;
+  leftovers_reap(step->child.pid);
+  return cli_monotonic_ms() + LEFTOVER_POLL_MS;
+}
+
+static bool has_nested_step(const struct step *step) {
+  struct task_message request = {0}, answer = {0};
+  task_message_add(&request, "ask", "nested");
+  call_runner(step, &request, &answer);
+  bool found = task_message_number(&answer, "nested");
+  task_message_fini(&request);
+  task_message_fini(&answer);
+  return found;
+}
+
+/* As after a run's command, the time limit doesn't apply while a step is running. Returns false if it was exceeded. */
+static bool await_leftovers(struct step *step) {
+  int64_t since = cli_monotonic_ms();
+  for (int pause_ms = 1; leftovers_are_running();) {
+    if (has_nested_step(step)) since = cli_monotonic_ms();
+    if (cli_monotonic_ms() >= since + CHILD_LEFTOVER_MS) {
+      leftovers_kill();
+      return false;
+    }
+    if (os_poll(&(struct pollfd){step->out, POLLIN, 0}, 1, pause_ms) > 0) take_output(step);
+    if (pause_ms < LEFTOVER_POLL_MS) pause_ms *= 2;
+  }
+  if (step->out >= 0) take_output(step);
+  return true;
 }
 
 /* A step that fails after this time has not written to the input. */
@@ -161,7 +190,7 @@ static int start(struct step *step) {
 static int run_try(struct step *step) {
   struct child_stream streams[] = {{&step->out, POLLIN, take_output},
                                    {&step->input_pipe, 0, note_input_end}};
-  struct child_care care = {streams, 2, {step->runner.fd, -1}, stop_if_disconnected, step};
+  struct child_care care = {streams, 2, {step->runner.fd, -1}, supervise_command, step};
   step->size = 0;
   int status = start(step);
   if (status) {
@@ -171,6 +200,9 @@ static int run_try(struct step *step) {
   }
   status = child_watch(&step->child, &care);
   command = 0;
+  bool has_exited = WIFEXITED(status) && !step->child.ending;
+  step->had_leftovers = has_exited && !await_leftovers(step) && !status;
+  if (step->had_leftovers) status = CHILD_LEFTOVER_STATUS << 8;
   child_close(&step->out);
   return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
 }
@@ -227,6 +259,7 @@ static int run_tries(struct step *step, struct task_message *answer) {
     task_message_add(&ended, "ask", "end");
     task_message_add_number(&ended, "exit", code);
     task_message_add_number(&ended, "cut", cut);
+    task_message_add_number(&ended, "leftovers", step->had_leftovers);
     task_message_add_number(&ended, "input_ended_at", step->input_ended_at);
     ended.bytes = step->output;
     ended.size = cut ? 0 : step->size;
@@ -252,6 +285,7 @@ static int run_in_task(struct step *step) {
   task_message_add_number(&question, "input_pipe", pipe_id);
   step->input_pipe = pipe_id ? STDIN_FILENO : -1;
   catch_signals();
+  leftovers_begin();
   call_runner(step, &question, &answer);
   code = run_tries(step, &answer);
   task_message_fini(&question);

@@ -79,3 +79,11 @@ struct task_dependency task_find_failed_dependency(struct task_call *call, int64
   if (input_ended_at && input_ended_at < found.failed_at) found.code = 0;
   return found;
 }
+
+bool task_has_nested_step(const struct task_call *call) {
+  pthread_mutex_lock(&call->server->lock);
+  const struct task_call *other = call->server->calls;
+  while (other && !(is_sibling(call, other) && encloses(call, other))) other = other->next;
+  pthread_mutex_unlock(&call->server->lock);
+  return other != NULL;
+}

@@ -100,6 +100,8 @@ static void take_message(struct task_call *call, const struct task_message *aske
   else if (strcmp(what, "step") == 0) task_step_begin(call, asked, answer);
   else if (strcmp(what, "retry") == 0 && call->runs) task_step_retry(call, answer);
   else if (strcmp(what, "end") == 0 && call->runs) task_step_end(call, asked, answer);
+  else if (strcmp(what, "nested") == 0)
+    task_message_add_number(answer, "nested", task_has_nested_step(call));
   else if (strcmp(what, "not_started") == 0) drop_unstarted_step(call, asked);
   else if (strcmp(what, "wait") == 0) task_wait(call, asked, answer);
   else {

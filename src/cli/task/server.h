@@ -132,6 +132,7 @@ bool task_reject_dependent_result(struct task_call *call, const struct task_mess
 void task_mark_dependents(const struct task_call *call, int code);
 /* `input_ended_at`: when the last writer closed the step's input, in monotonic ms; 0 = not known. */
 struct task_dependency task_find_failed_dependency(struct task_call *call, int64_t input_ended_at);
+bool task_has_nested_step(const struct task_call *call);
 
 /* ---- wait.c ---- */
 

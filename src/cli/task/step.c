@@ -199,6 +199,10 @@ static enum ff_rc save_attempt(struct task_call *call, const struct task_message
                                        .output = {asked->size ? asked->bytes : "", asked->size},
                                        .retries = (uint32_t)call->retries,
                                        .backoff_ms = backoff_ms(call->step)};
+  if (task_message_number(asked, "leftovers")) {
+    failure.message = TEXT_LIT(CHILD_LEFTOVER_REASON);
+    failure.is_final = true;
+  }
   if (task_message_number(asked, "cut")) {
     snprintf(message, sizeof message,
              "standard output exceeds the limit of %d bytes; write it to a file instead",
@@ -236,7 +240,8 @@ void task_step_end(struct task_call *call, const struct task_message *asked,
   } else if (concurrent_step_state(call->step).is_finished) {
     reply_outcome(call, false, answer);
     /* The command has reported its own failure, so `ff step` need not print the reason. */
-    if (has_failed && !has_lost_output) task_message_add_number(answer, "command_failed", 1);
+    if (has_failed && !has_lost_output && !task_message_number(asked, "leftovers"))
+      task_message_add_number(answer, "command_failed", 1);
   } else {
     task_message_add(answer, "state", "backoff");
     task_message_add_number(answer, "pause_ms", (int64_t)delay_ms);
