@@ -45,7 +45,7 @@ job 0 ship 'ff step a --may-fail -- ./missing; ff step ship -- did ship'
 job 0 remind 'ff ask ok Ship? --timeout 10ms; ff receive parcel --timeout 10ms || ff step remind -- did remind'
 
 # A background step that fails after the script has exited fails the run, and keeps a wait from suspending it.
-job 1 upload 'ff step upload -- sh -c "sleep 0.3; did upload 4" & true'
+job 1 upload '(ff step upload -- sh -c "sleep 0.3; did upload 4" &); true'
 has err 'step "upload" failed: exit 4'
 job 1 upload 'ff step upload -- sh -c "touch began; sleep 0.3; did upload 4" & until test -e began; do sleep 0.05; done; ff sleep nap 1h; true'
 
