@@ -23,7 +23,6 @@ static FILE *silence(void) {
 #include "cli/output/out.c"
 #include "cli/run/file.c"
 #include "cli/run/shell.c"
-#include "cli/input/text_file.c"
 #include "cli/input/values.c"
 
 const struct ff_str fuzz_seeds[] = {

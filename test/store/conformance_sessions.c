@@ -363,13 +363,7 @@ static void refuse_url(struct world *w, const char *url, const char *naming) {
 }
 
 static void wrong_urls_are_named(struct world *w) {
-  refuse_url(w, "mongodb://user:secret@host/db", "mongodb:");
-  refuse_url(w, "mongodb://user:secret@host/db", "memory:");
-  refuse_url(w, "mongodb://user:secret@host/db", "sqlite:");
-  refuse_url(w, "Memory:", "Memory:");
-  refuse_url(w, "", "scheme");
-  refuse_url(w, "jobs.db", "scheme");
-  refuse_url(w, ":memory:", "memory:");
+  refuse_url(w, "mongodb://user:secret@host/db", "scheme"); /* unit/test_store_url has the rest */
   struct ff_error e = {0};
   struct store *store;
   assert_int_equal(store_open(TEXT_LIT("mongodb://user:secret@host/db"), NULL, &store, &e),

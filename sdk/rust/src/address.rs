@@ -79,8 +79,8 @@ fn proxy_from_environment() -> Result<Option<Proxy>, EngineError> {
         return Ok(None);
     };
     let url = if url.contains("://") { url } else { format!("http://{url}") };
-    let proxy =
-        Proxy::https(url).map_err(|_| invalid("HTTPS_PROXY", "must have the form http://[USER:PASSWORD@]HOST[:PORT]"))?;
+    let proxy = Proxy::https(url)
+        .map_err(|_| invalid("HTTPS_PROXY", "must have the form http://[USER:PASSWORD@]HOST[:PORT]"))?;
     Ok(Some(proxy.no_proxy(NoProxy::from_string(&exempt))))
 }
 

@@ -15,7 +15,7 @@ static struct ff_str read_end(struct arena *arena, const char *path) {
   char *text = arena_alloc(arena, SAVED_BYTES);
   FILE *file = fopen(path, "rbe");
   if (!file) return TEXT_LIT("");
-  (void)fseek(file, -SAVED_BYTES, SEEK_END); /* fails in a shorter file */
+  (void)fseeko(file, -SAVED_BYTES, SEEK_END); /* fails in a shorter file */
   size_t len = fread(text, 1, SAVED_BYTES, file);
   fclose(file);
   return text_of(text, len);
