@@ -75,16 +75,18 @@ equal "$(wc -l <out)" 3 'completed children'
 expect 0 submit buy
 until_true 120 grep -q 'paid with receipt-1' more.log || fail "the key from C did not find the order of 'ff submit'"
 
-# ---- a second worker waits for the owner of a SQLite file ----
+# ---- a second worker joins the owner of a SQLite file, and takes the file over ----
 FF_URL=sqlite:b.db hello/worker >first 2>&1 &
 owner=$!
 ids="$ids $owner"
 until_true 60 grep -qs 'waiting for orders' first || fail 'the first worker did not start'
 FF_URL=sqlite:b.db hello/worker >second 2>&1 &
 ids="$ids $!"
-until_true 60 grep -qs 'is open in process' second || fail 'the second worker did not report the owner'
+until_true 60 grep -qs 'waiting for orders' second || fail 'the second worker did not join'
 kill "$owner"
-until_true 60 grep -q 'waiting for orders' second || fail 'the second worker did not take over'
+wait "$owner" || true
+FF_URL=sqlite:b.db expect 0 submit order visa --key order-3
+until_true 60 grep -q 'charging' second || fail 'the second worker did not take over'
 
 # ---- nothing is written over ----
 echo mine >hello/worker.c

@@ -7,7 +7,9 @@ expect 0 profiles
 has err 'does not exist; see `ff help profiles`'
 expect 2 --profile prod list
 has err "profile 'prod' was not found"
-FF_PROFILE= expect 0 submit here
+FF_PROFILE='' expect 2 submit here
+has err 'FF_PROFILE is empty'
+expect 0 submit here
 mkdir -p .config/flowfabric
 file=.config/flowfabric/profiles.yaml
 

@@ -46,6 +46,7 @@ static void add_minute(struct engine *engine, int minutes_ago, uint32_t tasks) {
   for (uint32_t i = 0; i < tasks; i++) {
     snprintf(names[i], sizeof names[i], "t%u", i % TASKS);
     rows[i] = (struct task_stats){.task = ff_text(names[i]),
+                                  .minutes = 1,
                                   .starts_at = now - minutes_ago * STATS_MINUTE_MS,
                                   .completed = 1};
   }

@@ -182,6 +182,14 @@ static void translate_query(struct address *address, bool is_postgres, struct ar
   }
 }
 
+/* After translation, it could be mistaken for the end of the credentials. */
+static bool has_at_in_key(struct ff_str query) {
+  struct ff_str pair, key, value;
+  while (url_parameter(&query, &pair, &key, &value))
+    if (contains(key, '@')) return true;
+  return false;
+}
+
 static enum ff_rc reject_url(const char *scheme, struct ff_error *error) {
   return error_field(
       error, FF_CODE_config, "url",
@@ -201,7 +209,8 @@ enum ff_rc database_url_parse(struct ff_str url, struct arena *arena, struct sto
   buffer_init(&credentials);
   buffer_init(&query);
   take_credentials(&url, &credentials);
-  bool is_valid = parse_address(url, &address) && !contains(address.path, '@');
+  bool is_valid =
+      parse_address(url, &address) && !contains(address.path, '@') && !has_at_in_key(address.query);
   if (is_valid) {
     out->kind = scheme[0] == 'p' ? STORE_URL_POSTGRES : STORE_URL_VALKEY;
     /* In `USER:a@b?c=d@HOST`, the host may be part of a password. */

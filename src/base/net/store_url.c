@@ -127,6 +127,8 @@ static enum ff_rc parse_without_scheme(const char *text, struct arena *arena, st
                        "name; put ./ before the name to open the file, or move the file away");
   if (out->url) return FF_OK;
   if (!is_file_name(text, arena)) return reject_unknown(text, error);
+  size_t slashes = strspn(text, "/");
+  if (slashes >= 3) text += slashes - 1; /* the same file, but `///` means more in a URL */
   *out = (struct store_url){STORE_URL_SQLITE, store_url_of_file(arena, text, ""), text, text, ""};
   return FF_OK;
 }
