@@ -269,7 +269,7 @@ class Player:
         is_uncertain = key and run is key.run and key.may_be_forgotten
         if not is_uncertain or not response.run_id or self.model.find(response.run_id):
             return
-        if self.deployment.request(f"/v1/runs/{run.id}")["status"] != "cancelled":
+        if run.is_deleted or self.deployment.request(f"/v1/runs/{run.id}")["status"] != "cancelled":
             key.run = dataclasses.replace(run, outcome="completed")
 
     def send_signal(self, run: Run, route: str) -> None:
