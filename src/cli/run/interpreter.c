@@ -90,8 +90,7 @@ int interpreter_choose_for_flow(const struct cli *cli, struct interpreter *shell
   bool can_inherit = script_succeeds(shell, "shopt -s inherit_errexit");
   /* With xpg_echo, echo expands backslashes as it does in /bin/sh. */
   snprintf(shell->words, sizeof shell->words, "-e -o pipefail%s%s",
-           can_inherit ? " -O inherit_errexit" : "",
-           shell->chosen ? "" : " -O xpg_echo");
+           can_inherit ? " -O inherit_errexit" : "", shell->chosen ? "" : " -O xpg_echo");
   (void)add_options(shell, shell->words);
   return CLI_OK;
 }

@@ -38,8 +38,8 @@ struct step {
   struct cli *cli;
   const char *name, *key;
   int64_t retries;
-  bool reads; /* standard input */
-  int input_pipe; /* that input, until it has no writers left; -1 = none */
+  bool reads;             /* standard input */
+  int input_pipe;         /* that input, until it has no writers left; -1 = none */
   int64_t input_ended_at; /* monotonic ms; 0 = not known */
   bool may_fail, cleanup;
   char **command;
@@ -48,7 +48,7 @@ struct step {
   struct child child;
   int out;
   bool had_leftovers; /* the command succeeded, but its background processes had to be killed */
-  bool shows; /* stream the output instead of printing it at the end */
+  bool shows;         /* stream the output instead of printing it at the end */
   char *output;
   size_t size, capacity; /* size exceeds the limit by at most one */
 };

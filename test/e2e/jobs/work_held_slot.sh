@@ -16,5 +16,6 @@ claim busy
 expect 0 cancel second
 
 # The worker's first queue has the older run, but the free slot is held for its second queue.
+# shellcheck disable=SC2016 # the job's shell expands it
 expect 0 work busy other --exit-when-idle 1s -- sh -c 'echo "$(cat)" >>order'
 equal "$(xargs <order)" 'overtaken busy' 'the order of the runs'

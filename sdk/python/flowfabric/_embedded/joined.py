@@ -82,15 +82,8 @@ class Joined:
         environment = {**os.environ, **self._settings}
         environment.pop("FF_ENCRYPTION_KEYS", None)
         try:
-            process = subprocess.Popen(
-                command,
-                cwd=self._directory,
-                env=environment,
-                stdin=pipe,
-                stdout=pipe,
-                stderr=pipe,
-                text=False,
-                **NO_TERMINAL,
+            process = subprocess.Popen[bytes](
+                command, cwd=self._directory, env=environment, stdin=pipe, stdout=pipe, stderr=pipe, **NO_TERMINAL
             )
         except OSError as problem:
             raise ServerAway(f"cannot start {command[0]} ({problem.strerror}: {problem.filename})") from None
