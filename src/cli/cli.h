@@ -35,7 +35,7 @@ enum cli_exit {
   CLI_INTERRUPTED = 130
 };
 
-enum { CLI_LIMIT = 50 }; /* of a list, when nobody says how much */
+enum { CLI_LIMIT = 50 }; /* the default number of rows of a list on a terminal */
 enum cli_format { CLI_TABLE, CLI_JSON, CLI_JSONL, CLI_DOT /* graphs only */ };
 
 /* One option of a verb: --name, and -letter when letter is not 0. value is what its argument is called, NULL for a

@@ -320,7 +320,7 @@ int cli_error(int code, const char *format, ...) {
 __attribute__((format(printf, 1, 0))) static void say(const char *format, va_list values) {
   char *text = cli_formatted(format, values);
   fflush(stdout);
-  fprintf(stderr, "%s\n", cli_message_ids(text));
+  fprintf(stderr, "%s\n", cli_plain_ids(text));
   free(text);
 }
 
@@ -345,7 +345,7 @@ int cli_confirm(const struct cli *cli, const char *format, ...) {
   char *question = cli_formatted(format, values);
   va_end(values);
   bool asks = isatty(STDIN_FILENO);
-  if (asks) fprintf(stderr, "%s? [y/N] ", cli_message_ids(question));
+  if (asks) fprintf(stderr, "%s? [y/N] ", cli_plain_ids(question));
   else
     cli_usage(cli, "pass --yes to %s (standard input is not a terminal, so ff cannot ask)",
               question);

@@ -62,37 +62,27 @@ static const char *number_or_null(uint32_t number, char out[16]) {
   return number ? out : NULL;
 }
 
-/* A terminal drops columns from the right, so people get the most useful ones first. */
-static void add_row(struct cli_table *table, const char *const *cells, const char *name) {
-  enum { INSTANCE, WORKER, SPACE, QUEUES, CAPABILITIES, SEEN, HOST, PID, SDK, SLOTS, TASKS };
-  const char *shown[] = {name,         cells[SLOTS],        cells[TASKS],
-                         cells[SEEN],  cells[QUEUES],       cells[INSTANCE],
-                         cells[SPACE], cells[CAPABILITIES], cells[SDK]};
-  cli_table_add(table, cli_for_people() ? shown : cells);
-}
-
 static void add(struct listing *listing, const struct ff_worker *w,
                 const struct ff_worker_detail *detail) {
-  char host[272], pid[16], sdk[272], slots[16], tasks[512];
-  char instance[272], id[272], namespace_[272], lanes[512], capabilities[512], heard[32];
+  char host[272], name[300], sdk[272], slots[16], tasks[512];
+  char instance[272], namespace_[272], lanes[512], capabilities[512], heard[32];
   if (listing->cli->format != CLI_TABLE) {
     add_json(&listing->list, w, detail);
     return;
   }
-  const char *cells[] = {cli_line(w->worker_instance_id, instance, sizeof(instance)),
-                         cli_line(w->worker_id, id, sizeof(id)),
-                         cli_line(w->namespace_, namespace_, sizeof(namespace_)),
-                         words_line(w->lanes, lanes, sizeof(lanes)),
-                         words_line(w->capabilities, capabilities, sizeof(capabilities)),
-                         cli_time_text(w->last_heartbeat_ms, heard),
-                         cli_line(detail->host, host, sizeof(host)),
-                         number_or_null(detail->pid, pid),
-                         cli_line(detail->sdk, sdk, sizeof(sdk)),
+  cli_line(w->worker_instance_id, instance, sizeof(instance));
+  snprintf(name, sizeof(name), "%s:%" PRIu32, cli_line(detail->host, host, sizeof(host)),
+           detail->pid);
+  const char *cells[] = {*host && detail->pid ? name : instance,
                          number_or_null(detail->slots, slots),
-                         words_line(detail->tasks, tasks, sizeof(tasks))};
-  char name[300];
-  snprintf(name, sizeof(name), "%s:%s", host, pid);
-  add_row(&listing->table, cells, *host && detail->pid ? name : instance);
+                         words_line(detail->tasks, tasks, sizeof(tasks)),
+                         cli_time_text(w->last_heartbeat_ms, heard),
+                         words_line(w->lanes, lanes, sizeof(lanes)),
+                         instance,
+                         cli_line(w->namespace_, namespace_, sizeof(namespace_)),
+                         words_line(w->capabilities, capabilities, sizeof(capabilities)),
+                         cli_line(detail->sdk, sdk, sizeof(sdk))};
+  cli_table_add(&listing->table, cells);
 }
 
 static int list_pages(struct listing *listing, struct ff_str namespace_) {
@@ -120,15 +110,12 @@ static int list_pages(struct listing *listing, struct ff_str namespace_) {
 }
 
 static int list_workers(struct cli *cli, const char *namespace_) {
-  static const char *const headings[] = {
-      "INSTANCE", "WORKER", "NAMESPACE", "QUEUES", "CAPABILITIES", "LAST SEEN",
-      "HOST",     "PID",    "SDK",       "SLOTS",  "TASKS"};
-  static const char *const shown[] = {"WORKER",    "SLOTS",        "TASKS",
-                                      "LAST SEEN", "QUEUES",       "INSTANCE",
-                                      "NAMESPACE", "CAPABILITIES", "SDK"};
+  /* A terminal drops columns from the right, so the most useful ones come first. */
+  static const char *const headings[] = {"WORKER",    "SLOTS",        "TASKS",
+                                         "LAST SEEN", "QUEUES",       "INSTANCE",
+                                         "NAMESPACE", "CAPABILITIES", "SDK"};
   struct listing listing = {.cli = cli};
-  if (cli_for_people()) cli_table_init(&listing.table, shown, CLI_COUNT(shown));
-  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
+  if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
   else cli_list_begin(&listing.list, cli);
   int code = list_pages(&listing, ff_text(namespace_));
   return cli_end_rows(cli, code, &listing.table, &listing.list, "registered workers");

@@ -64,7 +64,7 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "cancel_execution", index,
-                   cli_output_status(change->cli, args.execution_id.ptr, result.public_state),
+                   cli_read_status(change->cli, args.execution_id.ptr, result.public_state),
                    &result);
   ff_clear(&result);
   return rc;
@@ -192,18 +192,12 @@ void cli_change_repeat(struct change *change, size_t index) {
 static void show_chosen(struct change *change, const struct ff_execution *e) {
   if (change->cli->format == CLI_TABLE)
     printf("%s  %s\n", cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}),
-           cli_for_people() ? cli_status_word(e, change->selection.details)
-                            : ff_word(FF_WORD_public_state, e->public_state));
+           cli_status_word(e, change->selection.details));
   else cli_list_item(list_of(change), cli_described("query_executions", "executions"), e);
 }
 
 static bool collect(void *user, const struct ff_execution *execution) {
   struct change *change = user;
-  struct ff_str queue = change->selection.args.queue;
-  if (queue.len && !change->includes_task_queue && !text_equal(queue, execution->lane_id)) {
-    change->in_task_queue++;
-    return true;
-  }
   if (change->dry_run && !change->previews) show_chosen(change, execution);
   if (change->count_selected) change->count_selected(change, execution);
   add_id(change, execution->execution_id.text);
@@ -420,13 +414,8 @@ static void warn_about_failed_runs(struct change *change) {
 static int change_open(struct change *change) {
   bool filter = change->selection.given;
   if (filter) {
-    change->selection.args.with_details |= change->dry_run && cli_for_people();
+    change->selection.args.with_details |= change->dry_run && change->cli->format == CLI_TABLE;
     int code = cli_select(change->cli, &change->selection, INT64_MAX, collect, change, NULL);
-    if (change->in_task_queue)
-      cli_note(change->cli,
-               "ff: note: %zu skipped because only their task names this queue; add "
-               "--include-task-queue to select them",
-               change->in_task_queue);
     if (code == CLI_OK) code = confirm_found(change);
     if (code != CLI_OK) return code;
   }
@@ -460,8 +449,6 @@ static int change_selected(struct change *change, struct cli_args *args) {
   if (!given)
     return cli_usage(cli, "%s expects run IDs, --stdin, or a filter such as --queue",
                      cli->verb->name);
-  if (change->includes_task_queue && !(change->selection.given & 1U << CLI_SELECT_LANE))
-    return cli_usage(cli, "--include-task-queue requires --queue");
   if (given > 1)
     return cli_usage(cli, "%s expects only one of run IDs, --stdin and a filter", cli->verb->name);
   for (int i = 0; i < args->word_count; i++) add_id(change, args->words[i]);
@@ -522,7 +509,6 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   int option, code = CLI_OK;
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
     if (option >= OWN) code = take_own(change, change->cli->verb->options[option].name, args.value);
-    else if (option == TASK_QUEUE) change->includes_task_queue = true;
     else if (option == STDIN) change->from_stdin = true;
     else if (option == DRY_RUN) change->dry_run = true;
     else code = cli_select_option(change->cli, &change->selection, option, args.value);

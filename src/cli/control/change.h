@@ -15,10 +15,9 @@
 #include <stdatomic.h>
 
 /* OWN is the first of a command's own options. */
-enum { TASK_QUEUE = CLI_SELECT_OPTIONS, STDIN, DRY_RUN, OWN };
+enum { STDIN = CLI_SELECT_OPTIONS, DRY_RUN, OWN };
 #define TARGET_ROWS \
   CLI_SELECT_ROWS, \
-  [TASK_QUEUE] = {"include-task-queue", 0, NULL, "let --queue match runs by their task's queue"}, \
   [STDIN] = {"stdin", 0, NULL, "read run IDs from standard input, one per line"}
 #define CHANGE_ROWS                                                                 \
   TARGET_ROWS, [DRY_RUN] = {"dry-run", 0, NULL, "list the matching runs without changing them"}
@@ -55,8 +54,7 @@ struct change {
   void (*print_summary)(const struct change *);
 
   struct cli_selection selection;
-  bool from_stdin, dry_run, includes_task_queue;
-  size_t in_task_queue; /* runs that were skipped because only their task names the queue */
+  bool from_stdin, dry_run;
   struct cli_spool ids; /* of struct ff_id; a second pass appends to the selected runs */
   size_t count;         /* of the selected runs */
   struct ff_id current[CALLERS_MAX]; /* the runs that are being changed, by index modulo CALLERS_MAX */

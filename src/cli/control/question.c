@@ -92,7 +92,7 @@ int cli_answer(struct cli *cli, const char *id, const char *signal, const char *
     return cli_fail_about(cli, id, &error);
   bool is_unread = sent.outcome == FF_outcome_accepted; /* the step has stopped waiting meanwhile */
   if (is_unread) cli_note_unread_signal(cli, id, signal);
-  if (cli_for_people() && !is_unread)
+  if (cli->format == CLI_TABLE && !is_unread)
     cli_print_line("%s %s of run %s", reject ? "Rejected" : "Approved", signal,
                    cli_id(id, (char[FF_ID_MAX]){0}));
   else if (cli->format == CLI_TABLE)

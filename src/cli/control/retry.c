@@ -189,7 +189,7 @@ static enum ff_rc retry_run(struct change *change, size_t index, struct ff_error
   enum ff_rc rc = ff_replay_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "replay_execution", index,
-                   cli_output_status(change->cli, args.execution_id.ptr, result.public_state),
+                   cli_read_status(change->cli, args.execution_id.ptr, result.public_state),
                    &result);
   cli_print_warnings(result.warnings);
   count_retried(retry, index);
@@ -307,7 +307,6 @@ static int check_options(struct change *change) {
   struct retry *retry = change->own;
   struct ff_replay_execution_args *a = &retry->args;
   struct cli_selection *selection = &change->selection;
-  change->cli->wide |= change->previews; /* no script expects the released words from ff retry */
   a->source_identity = ff_text(change->by);
   a->skip_replaced = selection->given != 0;
   selection->args.with_details = !retry->ends_backoff;
@@ -417,7 +416,7 @@ const struct cli_verb cli_verb_rerun = {
         "\n"
         "Completed steps reuse their saved results unless you pass --from or --fresh.\n"
         "A job without steps runs again in full, so its side effects repeat.\n"
-        "Afterwards, `ff get` on a terminal shows the run's earlier result." BULK_NOTES,
+        "Afterwards, `ff get` shows the run's earlier result." BULK_NOTES,
     .options = retry_options,
     .run = run_retry,
 };

@@ -33,7 +33,7 @@ static int send_to(struct cli *cli, const char *id, struct ff_send_signal_args *
     return cli_fail_about(cli, id, &error);
   if (cli->format == CLI_TABLE) puts(ff_word(FF_WORD_outcome, sent.outcome));
   else cli_print_json("send_signal", &sent);
-  if (sent.outcome == FF_outcome_accepted && cli_for_people())
+  if (sent.outcome == FF_outcome_accepted && cli->format == CLI_TABLE)
     cli_note_unread_signal(cli, id, cli_str(call->name, (char[160]){0}, 160));
   if (sent.outcome == FF_outcome_resumed) cli_note_pause(cli, id);
   ff_clear(&sent);
@@ -68,7 +68,7 @@ static int send_with_start(struct cli *cli, struct ff_submit_args *start, const 
   free(data);
   free(request_id);
   if (code != CLI_OK) return code;
-  if (cli->format == CLI_TABLE) puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
+  if (cli->format == CLI_TABLE) puts(result.execution_id.text);
   else cli_print_json("submit", &result);
   ff_clear(&result);
   return CLI_OK;

@@ -52,19 +52,18 @@ static int find_heard(struct cli *cli, const char *id, struct target *target) {
     ff_clear(&page);
   }
   if (target->waitpoint[0]) return CLI_OK;
-  const char *state = cli_message_status(cli, id, target->state);
-  const char *contrast = cli_messages_for_people() ? "" : ", not suspended";
+  const char *state = cli_read_status(cli, id, target->state);
   if (target->state >= FF_public_state_completed)
-    return cli_error(CLI_REFUSED, "%s is %s%s, and no longer accepts signals", id, state, contrast);
+    return cli_error(CLI_REFUSED, "%s is %s, and no longer accepts signals", id, state);
   if (target->by)
     return cli_error(CLI_REFUSED,
-                     "%s is %s%s, and has no pending approval; use `ff why RUN` to "
+                     "%s is %s, and has no pending approval; use `ff why RUN` to "
                      "see what it is waiting for, or `ff send RUN NAME yes` to answer in advance",
-                     id, state, contrast);
+                     id, state);
   return cli_error(CLI_REFUSED,
-                   "%s is %s%s; use `ff send` to signal a waiting step, or choose a "
+                   "%s is %s; use `ff send` to signal a waiting step, or choose a "
                    "waitpoint with --waitpoint (`ff token RUN` lists them)",
-                   id, state, contrast);
+                   id, state);
 }
 
 static int find_target(struct cli *cli, const char *id, const char *waitpoint,
@@ -121,9 +120,6 @@ static int read_line(const char *what, const char *path, char **out) {
 
 /* ---- suspended ---- */
 
-/* A pipe does not get KEY and TASK. */
-static size_t hidden_columns(void) { return cli_for_people() ? 0 : 2; }
-
 static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_table *table,
                            const struct ff_suspended_entry *entry) {
   char since[32], until[32], reason[64];
@@ -134,7 +130,7 @@ static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_ta
   struct ff_describe_run_result run = {0};
   const char *id = entry->execution_id.text;
   char key[300] = "", task[300] = "";
-  if (cli_for_people() && cli_describe_run(cli, id, false, &run, &(struct ff_error){0}) == FF_OK) {
+  if (cli_describe_run(cli, id, false, &run, &(struct ff_error){0}) == FF_OK) {
     cli_run_label(cli, id, run.details.key, run.details.parent.text, key, sizeof key);
     cli_line(run.execution.execution_kind, task, sizeof task);
     ff_clear(&run);
@@ -142,7 +138,7 @@ static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_ta
   const char *cells[] = {key, task, id, cli_line(cli_reason(entry->reason), reason, sizeof reason),
                          cli_time_text(entry->suspended_since, since),
                          entry->timeout_at ? cli_time_text(entry->timeout_at, until) : NULL};
-  cli_table_add(table, cells + hidden_columns());
+  cli_table_add(table, cells);
   return true;
 }
 
@@ -202,7 +198,7 @@ static int run_suspended(struct cli *cli, int argc, char **argv) {
   if (code == CLI_OK) code = count_partitions(cli, &partitions);
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE)
-    cli_table_init(&table, headings + hidden_columns(), CLI_COUNT(headings) - hidden_columns());
+    cli_table_init(&table, headings, CLI_COUNT(headings));
   else cli_list_begin(&list, cli);
   for (unsigned p = 0; p < partitions && code == CLI_OK; p++)
     code = list_partition(cli, p, &list, &table);
@@ -423,14 +419,14 @@ static int approve(struct cli *cli, const char *id, const char *by, bool reject,
   if (ff_deliver_approval_signal(cli->engine, &args, &sent, &error) != FF_OK)
     return cli_fail_about(cli, id, &error);
   if (cli->format != CLI_TABLE) cli_print_json("deliver_approval_signal", &sent);
-  else if (cli_for_people() && sent.effect == FF_signal_effect_resume_condition_satisfied)
+  else if (sent.effect == FF_signal_effect_resume_condition_satisfied)
     printf("%s run %s\n", reject ? "Rejected" : "Approved", cli_id(id, (char[FF_ID_MAX]){0}));
   else
     printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome),
            sent.outcome == FF_outcome_accepted
                ? cli_reason_c(ff_word(FF_WORD_signal_effect, sent.effect))
                : sent.existing_signal_id.text);
-  if (cli_for_people() && sent.effect != FF_signal_effect_resume_condition_satisfied)
+  if (cli->format == CLI_TABLE && sent.effect != FF_signal_effect_resume_condition_satisfied)
     cli_note(cli, "ff: note: this answer did not resume the run; see `ff why RUN`");
   ff_clear(&sent);
   return CLI_OK;

@@ -255,7 +255,7 @@ static int submit(struct cli *cli, struct submission *s) {
   if (s->wait) {
     cli_note(cli, "%s", id.text);
   } else if (cli->format == CLI_TABLE) {
-    puts(cli_id(id.text, (char[FF_ID_MAX]){0}));
+    puts(id.text);
   } else {
     cli_print_json("submit", &result);
   }

@@ -4,9 +4,9 @@
 #include "unknown_task.h"
 
 #include "cli/output/out.h"
-#include "cli/output/style.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { WORKERS_MAX = 1000 };
 
@@ -43,7 +43,7 @@ static bool may_have_queue_worker(const struct cli *cli, struct ff_str task, str
 
 void cli_note_unknown_task(const struct cli *cli, struct ff_str task, struct ff_str queue) {
   char name[300];
-  bool is_script = !cli_messages_for_people();
+  bool is_script = !isatty(STDERR_FILENO);
   /* A script's token may be allowed only to submit, and the server logs each denied lookup. */
   if (cli->quiet || (is_script && (cli->token || getenv("FF_API_TOKEN")))) return;
   if (count_tasks(cli, task) != 0) return;

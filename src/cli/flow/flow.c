@@ -27,7 +27,7 @@ static const struct cli_option options[] = {
     [RUN_CONSOLE] = {"console", 0, NULL, "run: serve the web console while running"},
     [RUN_SHELL] = {"shell", 0, "SHELL", "run: the shell (default: bash -e -o pipefail)"},
     [ALL] = {"all", 'a', NULL, "list, members, edges: show all rows"},
-    [LIMIT] = {"limit", 'n', "N", "list, members, edges: maximum rows (default: 50)"},
+    [LIMIT] = {"limit", 'n', "N", "list, members, edges: maximum rows (50 on a terminal)"},
     [POLICY] = {"policy", 'p', "POLICY",
                 "cancel: cancel_all (default), cancel_pending or flow_only"},
     [REASON] = {"reason", 0, "TEXT", "cancel: the reason to record on the flow and its runs"},
@@ -68,7 +68,11 @@ static int end(struct listing *l, int code, bool more, const char *what) {
   return code;
 }
 
-static void add_flow_for_people(struct listing *l, const struct ff_flow_entry *f) {
+static void add_flow(struct listing *l, const struct ff_flow_entry *f) {
+  if (l->cli->format != CLI_TABLE) {
+    cli_list_item(&l->list, cli_described("list_flows", "flows"), f);
+    return;
+  }
   struct ff_describe_flow_args args = FF_ARGS(describe_flow);
   struct ff_describe_flow_result found = {0};
   char name[300], created[32];
@@ -83,29 +87,16 @@ static void add_flow_for_people(struct listing *l, const struct ff_flow_entry *f
   ff_clear(&found);
 }
 
-static void add_flow(struct listing *l, const struct ff_flow_entry *f) {
-  char created[32];
-  if (l->cli->format != CLI_TABLE) {
-    cli_list_item(&l->list, cli_described("list_flows", "flows"), f);
-    return;
-  }
-  const char *cells[] = {f->flow_id.text, ff_word(FF_WORD_flow_status, f->status),
-                         cli_time_text(f->created_at, created)};
-  cli_table_add(&l->table, cells);
-}
-
 /* The newest first: ids say nothing to people. */
 static int list_flows(struct cli *cli, int64_t limit) {
-  static const char *const headings[] = {"FLOW", "STATUS", "CREATED"};
+  static const char *const headings[] = {"NAME", "STATUS", "FLOW", "CREATED"};
   struct listing l = {.cli = cli, .limited = limit != CLI_LIMIT};
   struct ff_error error = {0};
   struct ff_list_flows_args call = FF_ARGS(list_flows);
   char cursor[FF_ID_MAX + 24] = "";
   int code = CLI_OK;
   call.newest_first = true;
-  static const char *const shown[] = {"NAME", "STATUS", "FLOW", "CREATED"};
-  if (cli_for_people()) begin(&l, shown, CLI_COUNT(shown));
-  else begin(&l, headings, CLI_COUNT(headings));
+  begin(&l, headings, CLI_COUNT(headings));
   do {
     struct ff_list_flows_result page;
     call.limit = limit < 1000 ? (uint32_t)limit : 1000;
@@ -114,8 +105,7 @@ static int list_flows(struct cli *cli, int64_t limit) {
       code = cli_fail(cli, &error);
       break;
     }
-    for (size_t i = 0; i < page.flows.count; i++)
-      (cli_for_people() ? add_flow_for_people : add_flow)(&l, &page.flows.items[i]);
+    for (size_t i = 0; i < page.flows.count; i++) add_flow(&l, &page.flows.items[i]);
     limit -= (int64_t)page.flows.count;
     cli_str(page.next_cursor, cursor, sizeof(cursor));
     ff_clear(&page);
@@ -323,7 +313,7 @@ static int take_option(struct cli *cli, int option, const char *value, struct wi
 
 static int run_flow(struct cli *cli, int argc, char **argv) {
   struct wishes wishes = {
-      .limit = CLI_LIMIT, .policy = "cancel_all", .reason = "", .run = run_new(cli)};
+      .limit = cli_default_limit(cli), .policy = "cancel_all", .reason = "", .run = run_new(cli)};
   struct cli_args args;
   int option, code = CLI_OK;
   cli_args_init(&args, cli, argc, argv);

@@ -127,8 +127,7 @@ static void explain(const struct graph *g, struct row *row, const struct ff_exec
   if (line) reason.len = (size_t)(line - reason.ptr);
   row->detail[0] = '\0';
   if (e->public_state == FF_public_state_suspended)
-    snprintf(row->detail, sizeof(row->detail),
-             cli_for_people() ? "ff approve %s%s" : "ff approve '%s'%s",
+    snprintf(row->detail, sizeof(row->detail), "ff approve %s%s",
              cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}), g->store);
   else if (e->lifecycle_phase == FF_lifecycle_phase_terminal &&
            e->public_state != FF_public_state_completed)
@@ -158,7 +157,7 @@ static void add_member(struct graph *g, const struct ff_execution *e, size_t pla
   if (row->members > 1 && weight(e->public_state) <= weight(row->state)) return;
   row->state = e->public_state;
   row->id = e->execution_id;
-  if (cli_for_people()) row->status = cli_status_word(e, NULL);
+  row->status = cli_status_word(e, NULL);
   explain(g, row, e);
 }
 
@@ -241,7 +240,7 @@ static const char *state_text(const struct row *row, char out[80]) {
 }
 
 static void print_table(const struct graph *g) {
-  const char *const headings[] = {"STEP", cli_for_people() ? "STATUS" : "STATE", "TIME", "DETAIL"};
+  const char *const headings[] = {"STEP", "STATUS", "TIME", "DETAIL"};
   struct cli_table table;
   int64_t now = cli_now_ms();
   cli_table_init(&table, headings, CLI_COUNT(headings));
@@ -491,7 +490,7 @@ static void read_statuses(struct cli *cli, struct graph *g) {
     struct row *row = &g->rows[i];
     if (row->state == FF_public_state_waiting_children || !cli_state_is_ambiguous(row->state))
       continue;
-    row->status = cli_output_status(cli, row->id.text, row->state);
+    row->status = cli_read_status(cli, row->id.text, row->state);
     reads++;
   }
 }
@@ -525,7 +524,7 @@ static int show_once(struct cli *cli, const char *flow_id, bool redraw, int64_t 
   if (code == CLI_OK && cli->format != CLI_TABLE) {
     print_data(cli, &g, flow_id, state);
   } else if (code == CLI_OK) {
-    if (cli_for_people()) read_statuses(cli, &g);
+    read_statuses(cli, &g);
     if (redraw) fputs("\033[H\033[J", stdout);
     printf("%s  %s  %s\n", flow_id, cli_line(found.flow.flow_kind, name, sizeof(name)), state);
     print_table(&g);

@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 
 enum { PAGE_MAX = 1000, TEXT_BYTES = 400 };
 
@@ -11,7 +12,7 @@ enum { RUN, ACTOR, LIMIT, ALL };
 static const struct cli_option options[] = {
     [RUN] = {"run", 0, "RUN", "list only the entries of this run"},
     [ACTOR] = {"actor", 0, "ACTOR", "list only the entries of this actor"},
-    [LIMIT] = {"limit", 'n', "N", "show at most N entries (default: 50)"},
+    [LIMIT] = {"limit", 'n', "N", "show at most N entries (default on a terminal: 50)"},
     [ALL] = {"all", 0, NULL, "show all entries"},
     {NULL, 0, NULL, NULL},
 };
@@ -96,7 +97,7 @@ static int run_audit(struct cli *cli, int argc, char **argv) {
   struct ff_list_audit_entries_args call = FF_ARGS(list_audit_entries);
   struct cli_args args;
   const char *run = NULL;
-  int64_t limit = CLI_LIMIT;
+  int64_t limit = cli_default_limit(cli);
   int option = 0;
   cli_args_init(&args, cli, argc, argv);
   while ((option = cli_args_next(&args)) >= 0) {

@@ -144,7 +144,7 @@ static int look(struct test *t) {
   for (size_t i = 0; i < count && judge(t, page.executions.items[i].execution_id.text);) i++;
   ff_clear(&page);
   if (t->code == CLI_OK && !count) t->code = look_at_waiting(t);
-  if (t->code == CLI_OK && !t->offered.text[0] && t->refused < EXAMINED_MAX && cli_for_people())
+  if (t->code == CLI_OK && !t->offered.text[0] && t->refused < EXAMINED_MAX)
     t->code = examine_task_queue(t);
   if (t->refused >= EXAMINED_MAX)
     cli_partial(t->cli, false, "ff: note: checked only the first %d runs", EXAMINED_MAX);

@@ -123,7 +123,7 @@ static int follow_events(struct cli *cli, struct event_query *query) {
 static int list_events(struct cli *cli, struct event_query *query) {
   static const char *const headings[] = {"EVENT", "TIME", "TYPE", "ATTEMPT", "INSTANCE", "REASON"};
   bool is_whole = !query->follow && !query->after && query->left == INT64_MAX;
-  if (is_whole && cli_for_people()) return cli_show_history(cli, query->execution_id);
+  if (is_whole && cli->format == CLI_TABLE) return cli_show_history(cli, query->execution_id);
   if (cli->format == CLI_TABLE && !query->follow)
     cli_table_init(&query->table, headings, CLI_COUNT(headings));
   if (cli->format != CLI_TABLE) cli_list_begin(&query->list, cli);
@@ -192,8 +192,8 @@ const struct cli_verb cli_verb_events = {
     .examples = "ff events RUN\n"
                 "ff events RUN --follow -o jsonl\n"
                 "ff events --family completion --follow -o jsonl --cursor CURSOR",
-    .notes = "On a terminal or with -o wide, `ff events RUN` shows who did what and when,\n"
-             "including approvals. A pipe, --after, --limit and --follow get the raw events.\n"
+    .notes = "`ff events RUN` shows who did what and when, including approvals. With --after,\n"
+             "--limit, --follow or JSON output, it shows the raw events.\n"
              "\n"
              "With RUN, --follow stops when the run finishes. Without RUN, it prints new\n"
              "events from the whole store until you stop it. Use --url to choose the store.\n"

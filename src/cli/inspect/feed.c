@@ -59,8 +59,8 @@ static void row_of_completion(const void *item, struct row *row) {
   const struct ff_completion_event *e = item;
   row->at = e->at;
   row->what = ff_word(FF_WORD_terminal_outcome, e->outcome);
-  if (cli_for_people() && e->outcome == FF_terminal_outcome_success) row->what = "completed";
-  if (cli_for_people() && e->outcome == FF_terminal_outcome_expired) row->what = "timed_out";
+  if (e->outcome == FF_terminal_outcome_success) row->what = "completed";
+  if (e->outcome == FF_terminal_outcome_expired) row->what = "timed_out";
   row->execution = e->execution_id;
 }
 

@@ -83,7 +83,7 @@ static void resolve_id_suffix(struct cli *cli, const char **id) {
 static void print_candidate(struct ff_str id) {
   char shown[FF_ID_MAX];
   cli_str(id, shown, sizeof shown);
-  fprintf(stderr, "    %s\n", cli_message_ids(shown));
+  fprintf(stderr, "    %s\n", cli_plain_ids(shown));
 }
 
 /* Leaves *id as it is if no run matches. */

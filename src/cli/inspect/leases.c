@@ -3,6 +3,7 @@
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
+#include "cli/output/style.h"
 #include "select.h"
 
 #include <inttypes.h>
@@ -13,7 +14,7 @@ enum { EXPIRED, ALL, LIMIT };
 static const struct cli_option options[] = {
     [EXPIRED] = {"expired", 0, NULL, "list expired leases, oldest first"},
     [ALL] = {"all", 'a', NULL, "list all leases, not only the first 50"},
-    [LIMIT] = {"limit", 'n', "N", "list at most N leases (default: 50)"},
+    [LIMIT] = {"limit", 'n', "N", "list at most N leases (default on a terminal: 50)"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -131,7 +132,7 @@ static int list_leases(struct cli *cli, bool expired, int64_t limit) {
 
 static int run_leases(struct cli *cli, int argc, char **argv) {
   struct cli_args args;
-  int64_t limit = CLI_LIMIT;
+  int64_t limit = cli_default_limit(cli);
   bool expired = false;
   int option;
   cli_args_init(&args, cli, argc, argv);

@@ -15,28 +15,25 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PATIENCE_MS = 2000 }; /* of who asked neither for all, nor for so many, nor for JSON */
+enum { PATIENCE_MS = 2000 }; /* for the first page on a terminal */
+enum { FLUSH_ROWS = 1000 };
 enum { DAY_MS = 86400000 };
-enum { ALL = CLI_SELECT_OPTIONS, LIMIT, OLDEST_FIRST, CURSOR, TASK_QUEUE };
+enum { ALL = CLI_SELECT_OPTIONS, LIMIT, OLDEST_FIRST, CURSOR };
 static const struct cli_option options[] = {
     CLI_SELECT_ROWS,
-    [ALL] = {"all", 'a', NULL, "list all matching runs, not only the first 50"},
-    [LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
+    [ALL] = {"all", 'a', NULL, "list all matching runs (the default in a pipe)"},
+    [LIMIT] = {"limit", 'n', "N", "list at most N runs (default on a terminal: 50)"},
     [OLDEST_FIRST] = {"oldest-first", 0, NULL, "list the oldest runs first"},
     [CURSOR] = {"cursor", 0, "CURSOR", "continue from the cursor that the previous page printed"},
-    [TASK_QUEUE] = {"include-task-queue", 0, NULL, "let --queue match runs by their task's queue"},
     {NULL, 0, NULL, NULL},
 };
 
 struct listing {
   struct cli *cli;
   const struct cli_selection *selection; /* NULL in a search */
-  bool shows_status; /* in place of the state */
-  bool keys_first;   /* the table of run_view.h */
-  bool lines; /* of a job file: each is named */
-  bool any;   /* something was shown */
-  struct ff_id failed; /* the first of these to end, "" = none */
-  int64_t failed_at;
+  bool lines;                            /* of a job file: each is named */
+  int64_t count;
+  int64_t first_deletion; /* when retention deletes the first of the failed runs; 0 = never */
   struct cli_table table;
   struct cli_list list;
 };
@@ -49,75 +46,56 @@ static const char *detail_of(const struct ff_execution *e, char *out, size_t siz
   if (cancelled || !e->failure_reason.len)
     return cli_line(cli_reason(e->cancellation_reason), out, size);
   int used = ended ? 0 : snprintf(out, size, "last attempt failed: ");
-  (cli_for_people() ? cli_first_line : cli_line)(cli_reason(e->failure_reason), out + used,
-                                                 size - (size_t)used);
+  cli_first_line(cli_reason(e->failure_reason), out + used, size - (size_t)used);
   return out;
 }
 
-static void add_row(const struct listing *listing, struct cli_table *table,
-                    const struct ff_execution *e) {
+static void add_job_line(struct cli_table *table, const struct ff_execution *e,
+                         const struct ff_run_details *details) {
   char lane[80], kind[80], created[32], attempts[16], line[16] = "", why[1024];
   snprintf(attempts, sizeof(attempts), "%" PRIu32, e->total_attempt_count);
   for (size_t i = 0; i < e->tags.count; i++)
     if (text_equal(e->tags.items[i].key, ff_text("run.line")))
       cli_line(e->tags.items[i].value, line, sizeof(line));
-  const char *detail = detail_of(e, why, sizeof(why));
-  const struct ff_run_details *details = listing->selection ? listing->selection->details : NULL;
   const char *cells[] = {e->execution_id.text,
-                         cli_for_people() ? cli_status_word(e, details)
-                         : details && listing->shows_status
-                             ? ff_word(FF_WORD_run_status, details->status)
-                             : ff_word(FF_WORD_public_state, e->public_state),
-                         cli_line(details ? details->queue : e->lane_id, lane, sizeof(lane)),
+                         cli_status_word(e, details),
+                         cli_line(details->queue, lane, sizeof(lane)),
                          cli_line(e->execution_kind, kind, sizeof(kind)),
                          attempts,
                          cli_time_text(e->created_at, created),
-                         listing->lines ? line : detail,
-                         detail};
+                         line,
+                         detail_of(e, why, sizeof(why))};
   cli_table_add(table, cells);
 }
 
-static void add_run(struct listing *listing, const struct ff_execution *e) {
-  struct ff_describe_run_result run = {0};
-  const struct ff_run_details *details = listing->selection ? listing->selection->details : NULL;
-  if (!listing->selection && cli_describe_run(listing->cli, e->execution_id.text, false, &run,
-                                              &(struct ff_error){0}) == FF_OK)
-    details = &run.details;
-  cli_run_table_add(listing->cli, &listing->table, e, details);
-  ff_clear(&run);
-}
-
-static void print_item(struct listing *listing, const struct ff_execution *e) {
+static void print_item(struct listing *listing, const struct ff_execution *e,
+                       const struct ff_run_details *details) {
   struct cli_run run = {.execution = *e};
-  const struct ff_run_details *details = listing->selection ? listing->selection->details : NULL;
   if (details) run.details = *details;
   cli_list_item(&listing->list,
                 details ? cli_run_description() : cli_described("query_executions", "executions"),
                 &run);
 }
 
-static bool list_one(void *user, const struct ff_execution *e) {
-  struct listing *listing = user;
-  listing->any = true;
-  bool failed = e->public_state == FF_public_state_failed;
-  if (failed && (!listing->failed_at || e->completed_at < listing->failed_at)) {
-    listing->failed = e->execution_id;
-    listing->failed_at = e->completed_at;
+static void add_run(struct listing *listing, const struct ff_execution *e,
+                    const struct ff_run_details *details) {
+  if (listing->cli->format != CLI_TABLE) {
+    print_item(listing, e, details);
+    return;
   }
-  if (listing->keys_first) add_run(listing, e);
-  else if (listing->cli->format == CLI_TABLE) add_row(listing, &listing->table, e);
-  else print_item(listing, e);
-  return true;
+  if (listing->lines) add_job_line(&listing->table, e, details);
+  else cli_run_table_add(listing->cli, &listing->table, e, details);
+  if (++listing->count % FLUSH_ROWS == 0) cli_table_flush(&listing->table, stdout);
 }
 
-/* What ends first is mostly what was made first: behind many that wait it is found from the other side. */
-static int list_oldest(struct cli_selection *selection, int64_t limit, struct listing *listing) {
-  char *next = NULL;
-  selection->args.newest_first = false;
-  int code = cli_select(listing->cli, selection, limit, list_one, listing, &next);
-  free(next);
-  selection->stopped = true; /* whatever was found here, it is not all */
-  return code;
+static bool list_one(void *user, const struct ff_execution *e) {
+  struct listing *listing = user;
+  const struct ff_run_details *details = listing->selection->details;
+  int64_t deletion = e->public_state == FF_public_state_failed ? details->retained_until : 0;
+  if (deletion && (!listing->first_deletion || deletion < listing->first_deletion))
+    listing->first_deletion = deletion;
+  add_run(listing, e, details);
+  return !ferror(stdout);
 }
 
 /* Scripts read the cursor from the note, so an ordinary one stays unquoted. With --run it ends in
@@ -131,33 +109,19 @@ static const char *quote_cursor(const char *cursor, char *out, size_t out_size) 
 static int list_executions(struct cli *cli, struct cli_selection *selection, int64_t limit,
                            bool oldest_first) {
   struct listing listing = {.cli = cli, .selection = selection, .lines = selection->run[0] != '\0'};
-  const char *headings[] = {"RUN", "STATE",   "QUEUE",   "TASK",
-                            "ATTEMPTS",  "CREATED", "DETAIL", "DETAIL"};
-  size_t columns = CLI_COUNT(headings) - !listing.lines;
+  static const char *const line_headings[] = {"RUN",      "STATUS",  "QUEUE", "TASK",
+                                              "ATTEMPTS", "CREATED", "LINE",  "DETAIL"};
   char *next = NULL;
-  /* Scripts read the STATE column of a pipe. */
-  listing.shows_status = cli_select_needs_details(&selection->args) || cli_for_people();
-  listing.keys_first = cli_for_people() && !listing.lines;
-  selection->args.with_details = listing.shows_status || cli->format != CLI_TABLE;
-  if (listing.shows_status) headings[1] = "STATUS";
-  if (listing.lines) headings[columns - 2] = "LINE";
-  if (listing.keys_first) cli_run_table_init(cli, &listing.table);
-  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, columns);
-  else cli_list_begin(&listing.list, cli);
-  bool turns = selection->args.newest_first && !selection->args.cursor.len;
+  selection->args.with_details = true;
+  if (cli->format != CLI_TABLE) cli_list_begin(&listing.list, cli);
+  else if (listing.lines) cli_table_init(&listing.table, line_headings, CLI_COUNT(line_headings));
+  else cli_run_table_init(cli, &listing.table);
   int code = cli_select(cli, selection, limit, list_one, &listing, &next);
-  bool turned = turns && code == CLI_OK && selection->stopped && !listing.any;
-  if (turned) code = list_oldest(selection, limit, &listing);
   cli_end_rows(cli, code, &listing.table, &listing.list,
                selection->stopped ? NULL : "matching runs");
   char back_to[32], quoted[1024];
   const char *cursor = next ? quote_cursor(next, quoted, sizeof quoted) : NULL;
-  if (code == CLI_OK && turned && listing.any)
-    cli_partial(cli, false,
-                "ff: note: showing the oldest matches, because no run created since %s matches; "
-                "use --all to scan every run, or continue with --cursor %s",
-                cli_time_text(strtoll(next, NULL, 10), back_to), cursor);
-  else if (code == CLI_OK && next && selection->stopped)
+  if (code == CLI_OK && next && selection->stopped)
     cli_partial(cli, false,
                 "ff: note: the scan timed out at runs created at %s; use --all to scan every run, "
                 "or continue with %s--cursor %s",
@@ -168,30 +132,25 @@ static int list_executions(struct cli *cli, struct cli_selection *selection, int
                 "ff: note: more runs match; use --all or --limit N, or continue with %s--cursor %s",
                 oldest_first ? "--oldest-first " : "", cursor);
   free(next);
-  char kept[32], tomorrow[32]; /* these times sort as text */
-  cli_time_text(cli_now_ms() + DAY_MS, tomorrow);
-  if (code == CLI_OK && listing.failed_at && cli->format == CLI_TABLE && !cli->quiet &&
-      cli_kept_until(cli, listing.failed.text, kept) &&
-      (!cli_for_people() || strcmp(kept, tomorrow) < 0))
+  if (code == CLI_OK && cli->format == CLI_TABLE && listing.first_deletion &&
+      listing.first_deletion < cli_now_ms() + DAY_MS)
     cli_note(cli,
              "ff: note: failed runs are deleted after their retention period; the oldest shown is "
              "retained until %s",
-             kept);
+             cli_time_text(listing.first_deletion, (char[32]){0}));
   return code;
 }
 
 static int run_list(struct cli *cli, int argc, char **argv) {
   struct cli_selection selection = {.args = FF_ARGS(query_executions)};
   struct cli_args args;
-  int64_t limit = CLI_LIMIT;
-  bool oldest_first = false, first_page = true, includes_task_queue = false;
+  int64_t limit = -1;
+  bool oldest_first = false;
   cli_args_init(&args, cli, argc, argv);
   int option, code = CLI_OK;
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
-    first_page = first_page && option != ALL && option != LIMIT;
     if (option == ALL) limit = INT64_MAX;
     else if (option == OLDEST_FIRST) oldest_first = true;
-    else if (option == TASK_QUEUE) includes_task_queue = true;
     else if (option == CURSOR) selection.args.cursor = ff_text(args.value);
     else if (option != LIMIT) code = cli_select_option(cli, &selection, option, args.value);
     else if (!cli_parse_number(args.value, 0, INT64_MAX, &limit))
@@ -200,16 +159,12 @@ static int run_list(struct cli *cli, int argc, char **argv) {
   if (code == CLI_OK && option != CLI_ARGS_END) return cli_args_stop(option);
   if (code == CLI_OK && args.word_count)
     code = cli_usage(cli, "list takes only options, got '%s'", args.words[0]);
-  if (code == CLI_OK && includes_task_queue && !(selection.given & 1U << CLI_SELECT_LANE))
-    code = cli_usage(cli, "--include-task-queue requires --queue");
-  /* Scripts pipe the list into `ff cancel`, so they get the runs that `ff cancel --queue` changes. */
-  if (selection.args.queue.len && !includes_task_queue && !cli_for_people()) {
-    selection.args.lane_id = selection.args.queue;
-    selection.args.queue = (struct ff_str){0};
-  }
   bool has_order = selection.run[0] || selection.args.flow_id.len;
   selection.args.newest_first = !oldest_first && !has_order;
-  if (first_page && cli->format == CLI_TABLE) selection.patience_ms = PATIENCE_MS;
+  if (limit < 0) {
+    limit = cli_default_limit(cli);
+    if (limit == CLI_LIMIT && cli->format == CLI_TABLE) selection.patience_ms = PATIENCE_MS;
+  }
   const char *parent = selection.args.parent.ptr;
   bool of_run = parent && strcmp(parent, "none") != 0;
   if (code == CLI_OK)
@@ -228,15 +183,15 @@ const struct cli_verb cli_verb_list = {
         "ff list --status failed,timed_out\n"
         "ff list --status awaiting_approval --parent none\n"
         "ff list --run jobs.txt      the lines that `ff run jobs.txt` submitted\n"
-        "ff list --queue images --state waiting,delayed --all -o jsonl | wc -l",
+        "ff list --queue images --status queued,scheduled -o jsonl | wc -l",
     .notes =
         "The statuses are scheduled, queued, throttled, paused, running, sleeping,\n"
         "retrying, awaiting_signal, awaiting_approval, awaiting_children, completed,\n"
         "failed, cancelled, timed_out and skipped.\n"
         "\n"
-        "On a terminal, the table shows keys and statuses, and is cut to fit. -o wide\n"
-        "shows every column in full. A pipe gets the state in place of the status, unless\n"
-        "you filter by status, parent, key, error type, limit or search text.\n"
+        "On a terminal, the table is cut to fit, and shows the first 50 runs. A pipe gets\n"
+        "the same table uncut, with every matching run. -o wide adds more columns. In\n"
+        "scripts, use -o json or -o jsonl.\n"
         "\n"
         "The states are waiting, delayed, rate_limited, waiting_children, active,\n"
         "suspended, resumable, completed, failed, cancelled, expired and skipped.\n"
@@ -245,12 +200,10 @@ const struct cli_verb cli_verb_list = {
         "of the job file or flow.\n"
         "\n"
         "A single filter uses an index, but a combination of filters can need a long\n"
-        "scan. The scan stops after 2 seconds and reports how far it got. With --all,\n"
-        "--limit or JSON output, it has no time limit.\n"
+        "scan. On a terminal, the scan stops after 2 seconds and reports how far it got.\n"
+        "With --all, --limit or JSON output, it has no time limit.\n"
         "\n"
-        "A run that names no queue is listed under default. A table on a terminal and\n"
-        "-o wide also list it under its task's queue. For that in a pipe or in JSON, add\n"
-        "--include-task-queue.",
+        "A run that names no queue belongs to its task's queue.",
     .options = options,
     .run = run_list,
     .watches = true,
@@ -270,15 +223,19 @@ static const struct cli_option search_options[] = {
 };
 
 static int show_found(struct cli *cli, const struct ff_search_result *found) {
-  static const char *const headings[] = {"RUN", "STATE",    "QUEUE",    "TASK",
-                                         "ATTEMPTS",  "CREATED", "DETAIL"};
-  struct listing listing = {.cli = cli, .keys_first = cli_for_people()};
+  struct listing listing = {.cli = cli};
   char behind[32], next[64];
-  if (listing.keys_first) cli_run_table_init(cli, &listing.table);
-  else if (cli->format == CLI_TABLE) cli_table_init(&listing.table, headings, CLI_COUNT(headings));
+  if (cli->format == CLI_TABLE) cli_run_table_init(cli, &listing.table);
   else cli_list_begin(&listing.list, cli);
-  for (size_t i = 0; i < found->executions.count; i++)
-    list_one(&listing, &found->executions.items[i]);
+  for (size_t i = 0; i < found->executions.count; i++) {
+    const struct ff_execution *e = &found->executions.items[i];
+    struct ff_describe_run_result run = {0};
+    bool is_described = cli->format == CLI_TABLE &&
+                        cli_describe_run(cli, e->execution_id.text, false, &run,
+                                         &(struct ff_error){0}) == FF_OK;
+    add_run(&listing, e, is_described ? &run.details : NULL);
+    ff_clear(&run);
+  }
   cli_end_rows(cli, CLI_OK, &listing.table, &listing.list, "matching runs");
   if (found->next_cursor.len)
     cli_partial(cli, false, "ff: note: more runs match; continue with --cursor %s",
@@ -358,7 +315,7 @@ static int list_lanes(struct cli *cli) {
   struct cli_list list;
   call.limit = 10000;
   if (ff_list_lanes(cli->engine, &call, &found, &error) != FF_OK) return cli_fail(cli, &error);
-  if (cli_for_people() && found.lanes.count && !found.next_cursor.len) {
+  if (cli->format == CLI_TABLE && found.lanes.count && !found.next_cursor.len) {
     int code = cli_show_queues(cli, found.lanes);
     ff_clear(&found);
     return code;
@@ -454,8 +411,8 @@ const struct cli_verb cli_verb_lanes = {
              "\n"
              "You can pause a queue before any run has been submitted to it.\n"
              "\n"
-             "On a terminal and with -o wide, the table counts unfinished runs. WAITING are\n"
-             "those that wait for a time, a signal or children. A + marks a lower bound.",
+             "The table counts unfinished runs. WAITING are those that wait for a time, a\n"
+             "signal or children. A + marks a lower bound.",
     .words = "pause resume drain disable",
     .run = run_lanes,
     .watches = true,

@@ -4,7 +4,6 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
-#include "cli/output/status.h"
 #include "cli/output/terminal.h"
 
 #include <string.h>
@@ -23,7 +22,7 @@ static int run_state(struct cli *cli, int argc, char **argv) {
     return cli_fail_about(cli, id, &error);
   const char *quote = cli->format == CLI_TABLE ? "" : "\"";
   if (found.outcome == FF_outcome_none) code = cli_missing(cli, id);
-  else printf("%s%s%s\n", quote, cli_output_status(cli, id, found.public_state), quote);
+  else printf("%s%s%s\n", quote, ff_word(FF_WORD_public_state, found.public_state), quote);
   ff_clear(&found);
   return code;
 }
@@ -33,8 +32,8 @@ const struct cli_verb cli_verb_state = {
     .summary = "print the state of a run as one word",
     .usage = "state RUN",
     .examples = "[ \"$(ff state RUN)\" = completed ]",
-    .notes = "A terminal shows the run's status, such as running. A pipe or a script gets the\n"
-             "low-level state, such as active.",
+    .notes = "Prints the low-level state, such as waiting or active. `ff get` shows the\n"
+             "status, such as queued or running.",
     .run = run_state,
     .watches = true,
 };

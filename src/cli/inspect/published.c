@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/run_view.h"
+#include "cli/output/style.h"
 
 enum { PAGE_MAX = 1000, TEXT_BYTES = 260, VALUE_BYTES = 1024 };
 
@@ -11,57 +12,42 @@ enum { NAME, SUBJECT, LIMIT };
 static const struct cli_option options[] = {
     [NAME] = {"name", 0, "NAME", "list only events with this name"},
     [SUBJECT] = {"subject", 0, "SUBJECT", "list only events with this subject"},
-    [LIMIT] = {"limit", 'n', "N", "show at most N events or runs (default: 50, up to 1000)"},
+    [LIMIT] = {"limit", 'n', "N", "show at most N events or runs (default on a terminal: 50)"},
     {NULL, 0, NULL, NULL},
 };
 
 /* A narrow terminal drops columns from the right. */
-static void print_events(const char *heading, struct ff_published_events events) {
+static void begin_events(struct cli_table *table, const char *heading) {
   const char *headings[] = {heading, "NAME", "LOOP", "SUBJECT", "PUBLISHER", "PUBLISHED"};
-  struct cli_table table;
-  cli_table_init(&table, headings, CLI_COUNT(headings));
-  for (size_t i = 0; i < events.count; i++) {
-    const struct ff_published_event *event = &events.items[i];
-    char name[TEXT_BYTES];
-    char subject[TEXT_BYTES];
-    char task[TEXT_BYTES];
-    char published[32];
-    const char *cells[] = {
-        event->id.text,
-        cli_line(event->name, name, sizeof name),
-        event->loop ? "yes" : "no",
-        event->subject.len ? cli_line(event->subject, subject, sizeof subject) : NULL,
-        event->cause_task.len ? cli_line(event->cause_task, task, sizeof task) : NULL,
-        cli_time_text(event->published_at, published)};
-    cli_table_add(&table, cells);
-  }
-  cli_table_print(&table, stdout);
+  cli_table_init(table, headings, CLI_COUNT(headings));
 }
 
-static void print_events_as_json(const struct cli *cli, struct ff_published_events events) {
-  const struct ff_struct *description = cli_described("list_published_events", "events");
-  struct cli_list list;
-  cli_list_begin(&list, cli);
-  for (size_t i = 0; i < events.count; i++) cli_list_item(&list, description, &events.items[i]);
-  cli_list_end(&list);
+static void add_event(struct cli_table *table, const struct ff_published_event *event) {
+  char name[TEXT_BYTES];
+  char subject[TEXT_BYTES];
+  char task[TEXT_BYTES];
+  char published[32];
+  const char *cells[] = {event->id.text,
+                         cli_line(event->name, name, sizeof name),
+                         event->loop ? "yes" : "no",
+                         cli_line(event->subject, subject, sizeof subject),
+                         cli_line(event->cause_task, task, sizeof task),
+                         cli_time_text(event->published_at, published)};
+  cli_table_add(table, cells);
 }
 
-static void note_more(const struct cli *cli, uint32_t limit, const char *what) {
-  cli_partial(cli, limit != CLI_LIMIT, "ff: note: there are more %s; use %s", what,
-              limit < PAGE_MAX ? "--limit N" : "GET /v1/published to page through them");
-}
-
-static int list_events(struct cli *cli, const struct ff_list_published_events_args *call) {
-  struct ff_list_published_events_result found;
-  struct ff_error error = {0};
-  if (ff_list_published_events(cli->engine, call, &found, &error) != FF_OK)
-    return cli_fail(cli, &error);
-  if (cli->format != CLI_TABLE) print_events_as_json(cli, found.events);
-  else if (found.events.count) print_events("EVENT", found.events);
-  else cli_none(cli, "published events");
-  if (found.next_cursor.len) note_more(cli, call->limit, "events");
-  ff_clear(&found);
-  return CLI_OK;
+static int list_events(struct cli *cli, struct ff_list_published_events_args *call, int64_t limit) {
+  struct cli_pager pager = {cli, "list_published_events", "events", call};
+  const struct ff_struct *description = cli_described(pager.operation, pager.field);
+  const struct ff_published_event *event;
+  if (cli->format == CLI_TABLE) begin_events(&pager.table, "EVENT");
+  else cli_list_begin(&pager.list, cli);
+  for (int64_t left = limit; (event = cli_pager_next(&pager)) && left; left--)
+    if (cli->format == CLI_TABLE) add_event(&pager.table, event);
+    else cli_list_item(&pager.list, description, event);
+  int code = cli_listing_end(&pager, "published events");
+  if (event) cli_partial(cli, limit != CLI_LIMIT, "ff: note: there are more events; use --limit N");
+  return code;
 }
 
 static void print_receivers(struct ff_event_receivers receivers) {
@@ -104,7 +90,10 @@ static void print_event(const struct ff_describe_published_event_result *found) 
   }
   if (!found->chain.count) return;
   putchar('\n');
-  print_events("CAUSE", found->chain);
+  struct cli_table causes;
+  begin_events(&causes, "CAUSE");
+  for (size_t i = 0; i < found->chain.count; i++) add_event(&causes, &found->chain.items[i]);
+  cli_table_print(&causes, stdout);
 }
 
 static int show_event(struct cli *cli, const char *id, uint32_t limit) {
@@ -117,7 +106,9 @@ static int show_event(struct cli *cli, const char *id, uint32_t limit) {
     return cli_fail_about(cli, id, &error);
   if (cli->format == CLI_TABLE) print_event(&found);
   else cli_print_json("describe_published_event", &found);
-  if (found.next_cursor.len) note_more(cli, limit, "runs");
+  if (found.next_cursor.len)
+    cli_partial(cli, false, "ff: note: there are more runs; use %s",
+                limit < PAGE_MAX ? "--limit N" : "GET /v1/published/{event} to page through them");
   ff_clear(&found);
   return CLI_OK;
 }
@@ -125,15 +116,14 @@ static int show_event(struct cli *cli, const char *id, uint32_t limit) {
 static int run_published(struct cli *cli, int argc, char **argv) {
   struct ff_list_published_events_args call = FF_ARGS(list_published_events);
   struct cli_args args;
-  int64_t limit = CLI_LIMIT;
+  int64_t limit = cli_default_limit(cli);
   int option = 0;
   cli_args_init(&args, cli, argc, argv);
   while ((option = cli_args_next(&args)) >= 0) {
     if (option == NAME) call.name = ff_text(args.value);
     else if (option == SUBJECT) call.subject = ff_text(args.value);
-    else if (!cli_parse_number(args.value, 1, PAGE_MAX, &limit))
-      return cli_usage(cli, "--limit expects a number from 1 to %d, got '%s'", PAGE_MAX,
-                       args.value);
+    else if (!cli_parse_number(args.value, 1, INT64_MAX, &limit))
+      return cli_usage(cli, "--limit expects a number from 1, got '%s'", args.value);
   }
   if (option != CLI_ARGS_END) return cli_args_stop(option);
   if (args.word_count > (call.name.ptr || call.subject.ptr ? 0 : 1))
@@ -141,10 +131,10 @@ static int run_published(struct cli *cli, int argc, char **argv) {
   if (args.word_count && !cli_is_id(args.words[0]))
     return cli_usage(cli, "'%s' is not an event ID; to list events by name, use --name",
                      args.words[0]);
-  call.limit = (uint32_t)limit;
+  call.limit = limit < PAGE_MAX ? (uint32_t)limit : PAGE_MAX;
   int code = cli_open(cli, CLI_READ);
   if (code != CLI_OK) return code;
-  return args.word_count ? show_event(cli, args.words[0], call.limit) : list_events(cli, &call);
+  return args.word_count ? show_event(cli, args.words[0], call.limit) : list_events(cli, &call, limit);
 }
 
 const struct cli_verb cli_verb_published = {

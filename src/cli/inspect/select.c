@@ -62,10 +62,10 @@ static int select_run(struct cli *cli, struct cli_selection *selection, const ch
   return CLI_OK;
 }
 
-/* Matches the stored queue or the task's. They differ only for runs that are stored in `default`. */
+/* A run that names no queue belongs to its task's queue, but is stored in `default`, which has an index. */
 static void select_queue(struct ff_query_executions_args *args, const char *name) {
-  if (strcmp(name, "default") == 0) args->lane_id = ff_text(name);
-  else args->queue = ff_text(name);
+  args->queue = ff_text(name);
+  if (strcmp(name, "default") == 0) args->lane_id = args->queue;
 }
 
 static int take_age(struct cli *cli, const char *option, const char *value, bool *given,
@@ -94,6 +94,7 @@ static int check_given(struct cli *cli, struct cli_selection *selection, int opt
 
 int cli_select_option(struct cli *cli, struct cli_selection *selection, int option,
                       const char *value) {
+  if (option == CLI_SELECT_TASK_QUEUE) return CLI_OK;
   if (option == CLI_SELECT_STATE && first_other(value, FF_WORD_public_state) &&
       !first_other(value, FF_WORD_run_status))
     option = CLI_SELECT_STATUS; /* as in --state running */
@@ -170,7 +171,7 @@ enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *s
   return FF_OK;
 }
 
-bool cli_select_needs_details(const struct ff_query_executions_args *args) {
+static bool needs_details(const struct ff_query_executions_args *args) {
   return args->status.ptr || args->parent.ptr || args->idempotency_key.ptr ||
          args->error_type.ptr || args->throttled_by.ptr || args->search.ptr;
 }
@@ -419,8 +420,7 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
                   selection->dismissed);
     selection->args.status = buffer_text(&words);
   }
-  selection->args.with_details |=
-      cli_select_needs_details(&selection->args) || selection->args.queue.len;
+  selection->args.with_details |= needs_details(&selection->args) || selection->args.queue.len;
   if (code == CLI_OK) code = walk_selection(&walk, selection);
   selection->args.cursor = (struct ff_str){0};
   selection->args.status = statuses;

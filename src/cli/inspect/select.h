@@ -24,6 +24,7 @@ enum {
   CLI_SELECT_THROTTLED_BY,
   CLI_SELECT_DISMISSED,
   CLI_SELECT_SEARCH,
+  CLI_SELECT_TASK_QUEUE,
   CLI_SELECT_OPTIONS
 };
 #define CLI_SELECT_ROWS                                                                        \
@@ -42,6 +43,7 @@ enum {
   [CLI_SELECT_FLOW] = {"flow", 0, "FLOW", "filter by flow ID"},                                \
   [CLI_SELECT_OLDER] = {"older", 0, "AGE", "created at least AGE ago, such as 90s, 2h or 7d"}, \
   [CLI_SELECT_NEWER] = {"newer", 0, "AGE", "created at most AGE ago"},                         \
+  [CLI_SELECT_TASK_QUEUE] = {"include-task-queue", 0, NULL, NULL},                             \
   [CLI_SELECT_ENDED] = {"ended", 0, "AGE", "finished at most AGE ago"}
 
 /* Zero it with .args = FF_ARGS(query_executions). */
@@ -62,8 +64,6 @@ struct cli_selection {
 int cli_select_option(struct cli *cli, struct cli_selection *selection, int option,
                       const char *value);
 void cli_select_fini(struct cli_selection *selection);
-/* Whether it has a filter that is about statuses, keys or families. */
-bool cli_select_needs_details(const struct ff_query_executions_args *);
 /* Sets *lost if the run's status is not one that the filter selects any more. */
 enum ff_rc cli_select_lost_status(struct cli *cli, const struct cli_selection *selection,
                                   const char *id, bool *lost, struct ff_error *error);

@@ -124,7 +124,7 @@ static int show_stats(struct cli *cli, const struct ff_read_stats_args *call) {
     print_table(&stats, call->task.ptr != NULL);
   }
   ff_clear(&stats);
-  return cli_for_people() ? show_backlog(cli, call->task) : CLI_OK;
+  return cli->format == CLI_TABLE ? show_backlog(cli, call->task) : CLI_OK;
 }
 
 static int run_stats(struct cli *cli, int argc, char **argv) {
@@ -156,7 +156,7 @@ const struct cli_verb cli_verb_stats = {
         "FAILED includes runs that timed out. RETRIES counts failed attempts of runs\n"
         "and steps that were retried. P50 and P95 are the duration of a run's last\n"
         "attempt, including its waits. QUEUE P95 is the delay before the first attempt.\n"
-        "It omits runs that are still queued, so a terminal also shows the backlog.\n"
+        "It omits runs that are still queued, so the table also shows the backlog.\n"
         "\n"
         "Statistics cover all servers, are stored for 30 days and can lag by 5 seconds.",
     .options = options,

@@ -41,13 +41,8 @@ static const char *status_of(struct listed_step listed) {
   return ff_word(FF_WORD_step_state, s->state);
 }
 
-static const char *state_of(struct listed_step listed) {
-  if (listed.started || cli_for_people()) return status_of(listed);
-  return ff_word(FF_WORD_step_state, listed.step->state);
-}
-
 static const char *state_suffix(struct listed_step listed) {
-  if (listed.undo.len && cli_for_people()) /* a script expects the stored state in this column */
+  if (listed.undo.len)
     return text_equal_c(listed.undo, "completed") ? ", undone" : ", undo started";
   return listed.step->unused ? ", unused" : "";
 }
@@ -73,14 +68,14 @@ static const char *result_text(const struct ff_step *s, char *out, size_t out_si
   return out;
 }
 
-/* People also see which child failed, and who answered. */
+/* Also names the child that failed, and who answered. */
 static const char *outcome_text(struct listed_step listed, char *out, size_t out_size) {
   const struct ff_step *s = listed.step;
   char result[512], names[260];
   result_text(s, result, sizeof result);
-  if (cli_for_people() && s->child_execution_id.text[0] && s->state == FF_step_state_failed)
+  if (s->child_execution_id.text[0] && s->state == FF_step_state_failed)
     snprintf(out, out_size, "child %s: %s", s->child_execution_id.text, result);
-  else if (cli_for_people() && *cli_sender(s->sender, listed.access.actor, names, sizeof names))
+  else if (*cli_sender(s->sender, listed.access.actor, names, sizeof names))
     snprintf(out, out_size, "%s (by %s)", result, names);
   else if (s->state == FF_step_state_waiting && listed.access.approvers.count)
     snprintf(out, out_size, "%s (needs %s)", result,
@@ -91,7 +86,7 @@ static const char *outcome_text(struct listed_step listed, char *out, size_t out
 
 /* `-o wide` shows the stored names, which other commands take as arguments. */
 static bool shows_labels(const struct cli *cli) {
-  return cli->format == CLI_TABLE && cli_for_people() && !cli->wide;
+  return cli->format == CLI_TABLE && !cli->wide;
 }
 
 /* Returns whether the row has an agent's label in place of the stored name and key. */
@@ -99,16 +94,16 @@ static bool add_step(struct cli_table *table, struct cli_step_times *times,
                      struct listed_step listed) {
   const struct ff_step *s = listed.step;
   char name[160], key[300], tries[16], at[32], took[96] = "", result[800], state[32];
-  snprintf(state, sizeof state, "%s%s", state_of(listed), state_suffix(listed));
+  snprintf(state, sizeof state, "%s%s", status_of(listed), state_suffix(listed));
   if (s->ended_at && s->began_at) cli_span_text(s->ended_at - s->began_at, took);
-  if (cli_for_people()) cli_step_time_text(times, s, took, sizeof took);
+  cli_step_time_text(times, s, took, sizeof took);
   snprintf(tries, sizeof tries, "%" PRIu32, s->tries);
   cli_line(s->name, name, sizeof name);
   bool has_label = shows_labels(times->cli) && cli_agent_step_label(s, name, sizeof name);
   const char *cells[] = {name,
                          s->key.len && !has_label ? cli_line(s->key, key, sizeof key) : NULL,
                          state,
-                         cli_for_people() && s->child_execution_id.text[0] ? NULL : tries,
+                         s->child_execution_id.text[0] ? NULL : tries,
                          cli_time_text(s->ended_at ? s->ended_at : s->began_at, at),
                          took,
                          outcome_text(listed, result, sizeof result)};
@@ -125,9 +120,8 @@ static int compare(const void *a, const void *b) {
 
 static void print_steps(struct cli *cli, const char *id, struct listed_step *steps, size_t count) {
   struct cli_step_times times = {.cli = cli, .run_id = id};
-  const char *const headings[] = {"STEP",     "KEY",  cli_for_people() ? "STATUS" : "STATE",
-                                  "ATTEMPTS", "TIME", "DURATION",
-                                  "RESULT"};
+  static const char *const headings[] = {"STEP", "KEY",      "STATUS", "ATTEMPTS",
+                                         "TIME", "DURATION", "RESULT"};
   struct cli_table table;
   struct cli_list list;
   bool as_table = cli->format == CLI_TABLE, is_abridged = false;
@@ -142,10 +136,6 @@ static void print_steps(struct cli *cli, const char *id, struct listed_step *ste
                                 status_of(steps[i]));
   if (as_table) cli_table_print(&table, stdout);
   else cli_list_end(&list);
-  for (size_t i = 0; i < count && as_table && !cli_for_people(); i++)
-    if (steps[i].undo.len)
-      cli_note(cli, "ff: note: the undo of step %s has " TEXT_FMT,
-               cli_line(steps[i].step->name, (char[160]){0}, 160), TEXT_ARG(steps[i].undo));
   if (is_abridged) puts("Add `-o wide` for the stored names and the bookkeeping steps.");
   cli_step_times_fini(&times);
 }
@@ -204,14 +194,14 @@ void cli_show_steps(const struct cli *cli, const char *id) {
                 (s->state == FF_step_state_withdrawn && !s->reason.len);
     if (over && !s->unused && !listed.started) continue;
     bool failed_child = s->child_execution_id.text[0] && s->state == FF_step_state_failed;
-    if (s->unused || (failed_child && cli_for_people())) *what = '\0';
+    if (s->unused || failed_child) *what = '\0';
     else result_text(s, what, sizeof what);
     cli_line(s->name, name, sizeof name);
     bool has_label = shows_labels(cli) && cli_agent_step_label(s, name, sizeof name);
     bool has_key = s->key.len && !has_label;
     len += (size_t)snprintf(text + len, sizeof text - len, "; %s%s%s %s%s%s", name,
                             has_key ? " " : "", has_key ? cli_line(s->key, key, sizeof key) : "",
-                            s->unused ? "unused" : state_of(listed), *what ? ": " : "", what);
+                            s->unused ? "unused" : status_of(listed), *what ? ": " : "", what);
   }
   if (page.steps.count) cli_show(stdout, "steps", text);
   ff_clear(&page);
@@ -235,8 +225,8 @@ const struct cli_verb cli_verb_steps = {
         "or the C library. A step is `interrupted` if it started and its outcome was not\n"
         "saved, so its side effects may have happened. In JSON, the field `status` shows\n"
         "whether a step is `running` or `interrupted`.\n"
-        "On a terminal, an agent's model calls, tools and approvals appear by name. Add\n"
-        "`-o wide` to see their stored names and the agent's bookkeeping steps.",
+        "An agent's model calls, tools and approvals appear by name. Add `-o wide` to\n"
+        "see their stored names and the agent's bookkeeping steps.",
     .run = run_steps,
     .watches = true,
 };

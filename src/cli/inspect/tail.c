@@ -210,7 +210,7 @@ static int tail(struct tail *t) {
   code = !t->follow ? read_attempt(t) : t->one_attempt ? follow_one(t) : follow_all(t, about);
   if (t->cli->format != CLI_TABLE) cli_list_end(&t->list);
   bool empty = code == CLI_OK && !t->follow && strcmp(t->after, "0-0") == 0;
-  if (empty && t->cli->verb == &cli_verb_logs && cli_for_people()) note_empty_log(t);
+  if (empty && t->cli->verb == &cli_verb_logs && t->cli->format == CLI_TABLE) note_empty_log(t);
   return code;
 }
 

@@ -107,7 +107,7 @@ static void note_idle(struct cli *cli, const struct ff_execution *e) {
   bool offered = why.reason == FF_why_reason_claimable || why.reason == FF_why_reason_behind_others;
   bool held = why.reason == FF_why_reason_lane_closed || why.reason == FF_why_reason_held;
   cli_line(why.sentence, sentence, sizeof sentence);
-  if (cli_messages_for_people()) cli_reword_sentence(sentence, sizeof sentence);
+  cli_reword_sentence(sentence, sizeof sentence);
   ff_clear(&why);
   cli_url_shown(cli, store, sizeof store);
   if (held) cli_note(cli, "ff: note: %s", sentence);
@@ -149,7 +149,7 @@ int cli_watch(struct cli *cli, const char *execution_id,
     left = until - cli_monotonic_ms();
     if (left <= 0) {
       cli_error(CLI_UNREACHABLE, "timeout: %s is still %s", execution_id,
-                cli_message_status(cli, execution_id, execution->execution.public_state));
+                cli_read_status(cli, execution_id, execution->execution.public_state));
       ff_clear(execution);
       return CLI_UNREACHABLE;
     }
@@ -177,8 +177,7 @@ static void print_payload_json(const char *execution_id,
 }
 
 static const char *reason_text(const struct ff_execution *e, char *out, size_t out_size) {
-  if (!cli_messages_for_people()) return cli_line(cli_run_reason(e), out, out_size);
-  return cli_first_line(cli_reason_words(cli_run_reason(e)), out, out_size);
+  return cli_first_line(cli_reason(cli_run_reason(e)), out, out_size);
 }
 
 /* Why there is no result. */
@@ -193,7 +192,7 @@ static int no_result(struct cli *cli, const char *execution_id) {
   if (found.outcome == FF_outcome_none) {
     cli_missing(cli, execution_id);
   } else {
-    const char *state = cli_message_status(cli, execution_id, found.execution.public_state);
+    const char *state = cli_read_status(cli, execution_id, found.execution.public_state);
     bool completed = found.execution.public_state == FF_public_state_completed;
     cli_error(code, "no result: %s is %s%s", execution_id, state,
               completed ? " but returned no result" : "");
@@ -251,7 +250,7 @@ int cli_watch_result(struct cli *cli, const char *execution_id) {
     char reason[512];
     reason_text(&found.execution, reason, sizeof(reason));
     cli_error(CLI_NOT_COMPLETED, "%s finished as %s%s%s", execution_id,
-              cli_message_status(cli, execution_id, found.execution.public_state),
+              cli_read_status(cli, execution_id, found.execution.public_state),
               reason[0] ? ": " : "", reason);
   }
   ff_clear(&found);
@@ -275,7 +274,7 @@ static int wait_one(struct cli *cli, const char *execution_id) {
   if (code != CLI_OK) return code;
   if (cli->format == CLI_TABLE) {
     printf("%s  %s\n", cli_id(execution_id, (char[FF_ID_MAX]){0}),
-           cli_output_status(cli, execution_id, found.execution.public_state));
+           cli_read_status(cli, execution_id, found.execution.public_state));
   } else {
     cli_json_struct(stdout, cli_described("describe_execution", "execution"), &found.execution);
     putchar('\n');

@@ -72,7 +72,7 @@ static int set(const struct cli_request *r) {
   struct ff_set_limit_args call = set_args(name_of(r->words[0], w, name), w);
   if (!has_bounds(w))
     return cli_usage(r->cli, "limit set requires at least one of --running, --open and --per");
-  bool compares = cli_for_people() && read_bounds(r->cli, name, &old) == CLI_OK;
+  bool compares = r->cli->format == CLI_TABLE && read_bounds(r->cli, name, &old) == CLI_OK;
   int code = cli_apply(r->cli, "set_limit", &call, name, reply);
   if (code == CLI_OK && compares) show_bounds("before", &old), show_bounds("after", w);
   return code;
@@ -105,12 +105,11 @@ static int update(const struct cli_request *r) {
   struct ff_error error = {0};
   if (ff_set_limit(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, name, &error);
-  cli->wide = true; /* a pipe gets the comparison too */
   bool unchanged = result.outcome == reply.if_outcome;
   cli_print_outcome(cli, "set_limit", &result, name,
                     unchanged ? reply.then : ff_word(FF_WORD_outcome, result.outcome));
   ff_clear(&result);
-  if (cli_for_people() && read_bounds(cli, name, &now) == CLI_OK)
+  if (cli->format == CLI_TABLE && read_bounds(cli, name, &now) == CLI_OK)
     show_bounds("before", &old), show_bounds("after", &now);
   return CLI_OK;
 }
@@ -135,12 +134,12 @@ static const char *detail(const struct ff_limit *l, char line[400]) {
   bool full = l->waits || (l->max_running && l->running >= l->max_running) ||
               (l->max_open && l->open >= l->max_open);
   if (!l->defined) return l->waits ? "not defined, so its runs wait" : "no bounds";
-  if (!full) return l->inherited && cli_for_people() ? "inherited from the pattern" : "";
+  if (!full) return l->inherited ? "inherited from the pattern" : "";
   int len = snprintf(line, 400, "full");
   if (l->room_at)
     len += snprintf(line + len, 60, "; next slot at %s", cli_time_text(l->room_at, room));
   /* `default` also stores the runs that wait in their tasks' queues. */
-  bool names_queue = !cli_for_people() || !text_equal_c(l->waiting_lane_id, "default");
+  bool names_queue = !text_equal_c(l->waiting_lane_id, "default");
   if (l->waiting_lane_id.len)
     snprintf(line + len, (size_t)(400 - len), "; runs are waiting%s%s%s%s",
              names_queue ? " in queue " : "",

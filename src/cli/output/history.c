@@ -146,9 +146,9 @@ static void add_event(struct cli *cli, struct history *h, const struct ff_event 
   char key[150], value[200];
   if (!label) return;
   struct entry *entry = add(h, e->at, label);
-  cli_line(cli_reason_words(e->source_identity), entry->by, sizeof entry->by);
+  cli_line(cli_reason(e->source_identity), entry->by, sizeof entry->by);
   if (!is_code(e->reason))
-    cli_first_line(cli_reason_words(e->reason), entry->detail, sizeof entry->detail);
+    cli_first_line(cli_reason(e->reason), entry->detail, sizeof entry->detail);
   if (e->lease_event == FF_lease_event_acquired || e->lease_event == FF_lease_event_reclaimed) {
     cli_line(e->worker_instance_id, entry->by, sizeof entry->by);
     if (strcmp(entry->by, h->worker) == 0) *entry->by = '\0';
@@ -165,9 +165,9 @@ static void add_event(struct cli *cli, struct history *h, const struct ff_event 
              cli_line(e->tag_value, value, sizeof value));
   } else if (e->completion > FF_terminal_outcome_success && e->at == h->run->completed_at) {
     bool cancelled = e->completion == FF_terminal_outcome_cancelled;
-    if (cancelled) cli_line(cli_reason_words(h->run->cancelled_by), entry->by, sizeof entry->by);
+    if (cancelled) cli_line(cli_reason(h->run->cancelled_by), entry->by, sizeof entry->by);
     cli_first_line(
-        cli_reason_words(cancelled ? h->run->cancellation_reason : h->run->failure_reason),
+        cli_reason(cancelled ? h->run->cancellation_reason : h->run->failure_reason),
         entry->detail, sizeof entry->detail);
   }
 }
@@ -215,7 +215,7 @@ static void note_wait(struct history *h, const struct ff_step *s, enum wait_kind
   struct step_wait *w = &h->waits[h->wait_count++];
   *w = (struct step_wait){.from = from, .until = until ? until : INT64_MAX, .kind = kind};
   cli_line(kind == SIGNAL ? s->signal : s->name, w->name, sizeof w->name);
-  if (cli_for_people()) cli_agent_step_label(s, w->name, sizeof w->name);
+  cli_agent_step_label(s, w->name, sizeof w->name);
 }
 
 /* A retry of the run clears the failed step, so its earlier backoffs are only in the step's log. */

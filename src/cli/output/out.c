@@ -6,18 +6,10 @@
 #include "cli/args.h"
 #include "reasons.h"
 #include "style.h"
-#include "table_fit.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-/* How many columns a text takes; a code point counts one. */
-static size_t width_of(const char *text) {
-  size_t width = 0;
-  for (; *text; text++) width += ((unsigned char)*text & 0xc0) != 0x80;
-  return width;
-}
 
 void cli_table_init(struct cli_table *table, const char *const *headings, size_t columns) {
   *table = (struct cli_table){.columns = columns};
@@ -33,32 +25,10 @@ void cli_table_add(struct cli_table *table, const char *const *cells) {
     table->cells[table->count++] = cli_clean_copy(cells[i] && *cells[i] ? cells[i] : "-");
 }
 
-static void print_aligned(const struct cli_table *table, FILE *out) {
-  size_t *widths = cli_alloc((table->columns + 1) * sizeof(*widths));
-  memset(widths, 0, (table->columns + 1) * sizeof(*widths));
-  for (size_t i = 0; i < table->count; i++) {
-    size_t width = width_of(table->cells[i]), *widest = &widths[i % table->columns];
-    if (width > *widest) *widest = width;
-  }
-  for (size_t i = 0; i < table->count; i++) {
-    size_t column = i % table->columns;
-    bool last = column + 1 == table->columns;
-    fputs(table->cells[i], out);
-    if (last) fputc('\n', out);
-    else fprintf(out, "%*s", (int)(widths[column] - width_of(table->cells[i]) + 2), "");
-  }
-  free(widths);
-}
-
-void cli_table_print(struct cli_table *table, FILE *out) {
-  if (table->count && cli_for_people()) cli_table_print_fitted(table, out);
-  else print_aligned(table, out);
-  cli_table_fini(table);
-}
-
 void cli_table_fini(struct cli_table *table) {
   for (size_t i = 0; i < table->count; i++) free(table->cells[i]);
   free(table->cells);
+  free(table->printed_widths);
   *table = (struct cli_table){0};
 }
 
@@ -66,7 +36,7 @@ void cli_show(FILE *out, const char *name, const char *value) {
   if (!value || !*value) return;
   char *clean = cli_clean_copy(value);
   const char *color = strcmp(name, "status") == 0 ? cli_status_color(out, clean) : NULL;
-  if (cli_for_people()) cli_plain_ids(clean);
+  cli_plain_ids(clean);
   fprintf(out, "%-16s  %s%s%s\n", name, color ? color : "", clean, color ? CLI_COLOR_END : "");
   free(clean);
 }
@@ -86,8 +56,8 @@ const char *cli_detail(struct ff_str detail, char *out, size_t out_size) {
   size_t used = 0;
   out[0] = '\0';
   cli_line(detail, raw, sizeof(raw));
-  if (cli_for_people() && strstr(raw, "suspended: waitpoint ") == raw) /* ends with its reason */
-    return cli_line(cli_reason_words(ff_text(strrchr(raw, ' ') + 1)), out, out_size);
+  if (strstr(raw, "suspended: waitpoint ") == raw) /* ends with its reason */
+    return cli_line(cli_reason(ff_text(strrchr(raw, ' ') + 1)), out, out_size);
   for (const char *at = raw; *at && used < out_size;) {
     size_t number = strspn(at, digits), text = number ? number : strcspn(at, digits);
     bool is_time = number == MS_DIGITS && at > raw && at[-1] == ' ';
@@ -101,7 +71,7 @@ const char *cli_detail(struct ff_str detail, char *out, size_t out_size) {
 const char *cli_span_text(int64_t ms, char out[32]) {
   long long seconds = (ms + 500) / 1000;
   if (ms < 0) ms = seconds = 0;
-  if (ms < 1000 && cli_for_people()) snprintf(out, 32, "%lldms", (long long)ms);
+  if (ms < 1000) snprintf(out, 32, "%lldms", (long long)ms);
   else if (ms < 10000)
     snprintf(out, 32, "%lld.%llds", (long long)ms / 1000, (long long)ms % 1000 / 100);
   else if (seconds < 60) snprintf(out, 32, "%llds", seconds);

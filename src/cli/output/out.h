@@ -12,12 +12,15 @@
 struct cli_table {
   size_t columns, count, capacity; /* count and capacity in cells */
   char **cells;                    /* the first row is the headings */
+  size_t *printed_widths;          /* of each column; NULL until rows are printed */
 };
 void cli_table_init(struct cli_table *table, const char *const *headings, size_t columns);
 /* Adds a row; NULL cells show as "-". Control characters become spaces. */
 void cli_table_add(struct cli_table *table, const char *const *cells);
 /* Prints and releases. On a terminal, the table is fitted to its width (table_fit.c). */
 void cli_table_print(struct cli_table *table, FILE *out);
+/* Prints and releases the rows so far, so that a long list starts at once. Later rows can widen the columns. */
+void cli_table_flush(struct cli_table *table, FILE *out);
 /* Releases without printing. */
 void cli_table_fini(struct cli_table *table);
 
@@ -58,8 +61,6 @@ bool cli_base64_decode(const char *text, size_t len, unsigned char **data, size_
 const char *cli_time_text(int64_t ms, char out[32]);
 /* A line on the steps of an execution, when it has any (steps.c). */
 void cli_show_steps(const struct cli *cli, const char *execution_id);
-/* When the records of what has ended are deleted (read.c); NULL when that is not known. */
-const char *cli_kept_until(const struct cli *cli, const char *execution_id, char out[32]);
 /* What the engine says of waiting work, in which times are ms since the epoch, as a line with times for people. */
 const char *cli_detail(struct ff_str detail, char *out, size_t out_size);
 /* "1.5s", "2m03s", "1h05m". */

@@ -257,7 +257,7 @@ void cli_list_end(struct cli_list *list) {
 int cli_end_rows(const struct cli *cli, int code, struct cli_table *table, struct cli_list *list,
                  const char *what) {
   bool rows = cli->format == CLI_TABLE;
-  bool none = rows ? table->count <= table->columns : !list->count;
+  bool none = rows ? table->count <= table->columns && !table->printed_widths : !list->count;
   if (!rows) cli_list_end(list);
   else if (code == CLI_OK) cli_table_print(table, stdout);
   if (rows) cli_table_fini(table);

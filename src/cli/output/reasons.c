@@ -4,7 +4,6 @@
 #include "reasons.h"
 
 #include "out.h"
-#include "style.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -17,14 +16,10 @@ static const struct {
 #undef REASON
 };
 
-struct ff_str cli_reason_words(struct ff_str reason) {
+struct ff_str cli_reason(struct ff_str reason) {
   for (size_t i = 0; i < CLI_COUNT(reasons); i++)
     if (text_equal_c(reason, reasons[i].code)) return ff_text(reasons[i].words);
   return reason;
-}
-
-struct ff_str cli_reason(struct ff_str reason) {
-  return cli_for_people() ? cli_reason_words(reason) : reason;
 }
 
 const char *cli_reason_c(const char *reason) {
@@ -35,7 +30,7 @@ char *cli_reword_sentence(char *sentence, size_t size) {
   char *at = strpbrk(sentence, ":("); /* any later one may be part of a user's message */
   if (!at) return sentence;
   at += 1 + (at[1] == ' ');
-  struct ff_str code = text_of(at, strcspn(at, " );")), words = cli_reason_words(code);
+  struct ff_str code = text_of(at, strcspn(at, " );")), words = cli_reason(code);
   if (words.ptr == code.ptr) return sentence;
   char *rest = cli_clean_copy(at + code.len);
   snprintf(at, size - (size_t)(at - sentence), "%s%s", words.ptr, rest);

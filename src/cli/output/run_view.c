@@ -344,8 +344,7 @@ static const char *plural(uint32_t count) { return count == 1 ? "" : "s"; }
 static void show_planned_run(const struct cli *cli, const struct ff_planned_run *run) {
   char task[300], key[300], action[16], text[LINE_MAX_BYTES], id[FF_ID_MAX];
   uint32_t kept = 0;
-  cli_run_label(cli, run->execution_id.text, run->key, cli_for_people() ? run->parent.text : "",
-                key, sizeof key);
+  cli_run_label(cli, run->execution_id.text, run->key, run->parent.text, key, sizeof key);
   cli_print_line("%s %s%s %s%s%s", cli_line(run->action, action, sizeof action),
                  run->parent.text[0] ? "child " : "", cli_id(run->execution_id.text, id),
                  cli_line(run->task, task, sizeof task), *key ? " " : "", key);

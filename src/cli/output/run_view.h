@@ -1,5 +1,5 @@
 /*
- * Runs as people see them (style.h), in the words of the console.
+ * Runs as text, in the words of the console.
  */
 #ifndef CLI_OUTPUT_RUN_VIEW_H
 #define CLI_OUTPUT_RUN_VIEW_H

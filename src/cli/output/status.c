@@ -4,7 +4,6 @@
 #include "status.h"
 
 #include "run_details.h"
-#include "style.h"
 
 /* The most likely status of a run in this state, or the state if no status is likely. */
 static const char *nearest_status(uint8_t public_state) {
@@ -31,7 +30,7 @@ bool cli_state_is_ambiguous(uint8_t public_state) {
 }
 
 /* Ignores a run that has since started or finished, because the caller reports an earlier moment. */
-static const char *read_status(struct cli *cli, const char *id, uint8_t public_state) {
+const char *cli_read_status(struct cli *cli, const char *id, uint8_t public_state) {
   struct ff_describe_run_result run;
   const char *word = nearest_status(public_state);
   if (!cli_state_is_ambiguous(public_state)) return word;
@@ -40,16 +39,6 @@ static const char *read_status(struct cli *cli, const char *id, uint8_t public_s
     word = cli_status_word(&run.execution, &run.details);
   ff_clear(&run);
   return word;
-}
-
-const char *cli_output_status(struct cli *cli, const char *id, uint8_t public_state) {
-  return cli_for_people() ? read_status(cli, id, public_state)
-                          : ff_word(FF_WORD_public_state, public_state);
-}
-
-const char *cli_message_status(struct cli *cli, const char *id, uint8_t public_state) {
-  return cli_messages_for_people() ? read_status(cli, id, public_state)
-                                   : ff_word(FF_WORD_public_state, public_state);
 }
 
 struct ff_str cli_run_reason(const struct ff_execution *run) {

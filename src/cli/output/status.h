@@ -1,19 +1,18 @@
 /*
- * The word for a run's status. People get the console's word, and pipes get the low-level state.
+ * The word for a run's status, as the console shows it.
  */
 #ifndef CLI_OUTPUT_STATUS_H
 #define CLI_OUTPUT_STATUS_H
 
 #include "cli/cli.h"
 
-/* The word for people. `details` is NULL or zero if the caller has not read them. */
+/* `details` is NULL or zero if the caller has not read them. */
 const char *cli_status_word(const struct ff_execution *, const struct ff_run_details *details);
 /* Whether runs in this state can have different statuses. */
 bool cli_state_is_ambiguous(uint8_t public_state);
 
-/* The word for standard output and for standard error. For people, these read the run if its state is ambiguous. */
-const char *cli_output_status(struct cli *, const char *id, uint8_t public_state);
-const char *cli_message_status(struct cli *, const char *id, uint8_t public_state);
+/* Reads the run if its state is ambiguous. */
+const char *cli_read_status(struct cli *, const char *id, uint8_t public_state);
 
 /* Why the run was cancelled, or else its last error. A cancelled run can have the error of an earlier attempt. */
 struct ff_str cli_run_reason(const struct ff_execution *);

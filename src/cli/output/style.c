@@ -13,19 +13,12 @@
 enum { UUID_LEN = 36 };
 
 static const struct cli *current;
-static bool is_terminal, is_stderr_terminal;
 
-void cli_style_begin(const struct cli *cli) {
-  current = cli;
-  is_terminal = isatty(STDOUT_FILENO);
-  is_stderr_terminal = isatty(STDERR_FILENO);
+void cli_style_begin(const struct cli *cli) { current = cli; }
+
+int64_t cli_default_limit(const struct cli *cli) {
+  return cli->watch || isatty(STDOUT_FILENO) ? CLI_LIMIT : INT64_MAX;
 }
-
-bool cli_for_people(void) {
-  return current && current->format == CLI_TABLE && (current->wide || is_terminal);
-}
-
-bool cli_messages_for_people(void) { return is_stderr_terminal || cli_for_people(); }
 
 size_t cli_table_width(FILE *out) {
   int fd = fileno(out);
@@ -47,12 +40,9 @@ char *cli_plain_ids(char *text) {
 }
 
 const char *cli_id(const char *id, char out[FF_ID_MAX]) {
-  if (!cli_for_people()) return id;
   snprintf(out, FF_ID_MAX, "%s", id);
   return cli_plain_ids(out);
 }
-
-char *cli_message_ids(char *text) { return cli_messages_for_people() ? cli_plain_ids(text) : text; }
 
 const char *cli_first_line(struct ff_str text, char *out, size_t out_size) {
   const char *end = text.len ? memchr(text.ptr, '\n', text.len) : NULL;

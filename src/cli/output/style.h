@@ -1,6 +1,5 @@
 /*
- * Output for people: a terminal, or `-o wide`. It uses statuses, plain run IDs and colors. Pipes get the released
- * columns, states and IDs, which scripts parse.
+ * How text output looks. A pipe gets the same words and IDs as a terminal. Only color and width differ.
  */
 #ifndef CLI_OUTPUT_STYLE_H
 #define CLI_OUTPUT_STYLE_H
@@ -9,18 +8,15 @@
 
 /* The options of this invocation, which may still change. */
 void cli_style_begin(const struct cli *);
-bool cli_for_people(void);
-/* The same for standard error, which can be a terminal while standard output is redirected. */
-bool cli_messages_for_people(void);
 /* The columns that a table may use; 0 = any number. */
 size_t cli_table_width(FILE *out);
+/* The rows of a list without --limit or --all. A pipe gets every row, because a script would miss the note about more. */
+int64_t cli_default_limit(const struct cli *);
 
 /* Rewrites each `{fp:7}:UUID` in the text to `7.UUID`. */
 char *cli_plain_ids(char *text);
-/* A run ID in the form for standard output. */
+/* A copy of the run ID in that form. */
 const char *cli_id(const char *id, char out[FF_ID_MAX]);
-/* Rewrites the run IDs in a message to the form for standard error. */
-char *cli_message_ids(char *text);
 /* The first line of a text, cleaned and cut to the buffer. */
 const char *cli_first_line(struct ff_str text, char *out, size_t out_size);
 

@@ -1,10 +1,9 @@
 /*
- * Fits a table to the terminal. Wide columns are cut first, and then columns are dropped from the right. An ID is never
+ * Prints a table. On a terminal, wide columns are cut first, and then columns are dropped from the right. An ID is never
  * cut, because people copy it.
  */
-#include "table_fit.h"
-
 #include "cli/args.h"
+#include "out.h"
 #include "style.h"
 
 #include <stdlib.h>
@@ -95,13 +94,9 @@ static size_t print_cell(FILE *out, const char *text, size_t room, const char *c
   return width;
 }
 
-void cli_table_print_fitted(struct cli_table *table, FILE *out) {
-  struct column *columns = cli_alloc(table->columns * sizeof *columns);
-  size_t room = cli_table_width(out), padding = 0;
-  memset(columns, 0, table->columns * sizeof *columns);
-  measure_columns(table, columns);
-  if (room) fit(columns, table->columns, room);
-  for (size_t i = 0; i < table->count; i++) {
+static void print_rows(const struct cli_table *table, const struct column *columns, FILE *out) {
+  size_t padding = 0;
+  for (size_t i = table->printed_widths ? table->columns : 0; i < table->count; i++) {
     const struct column *c = &columns[i % table->columns];
     const char *cell = table->cells[i];
     const char *color = i < table->columns ? cli_heading_color(out)
@@ -115,5 +110,24 @@ void cli_table_print_fitted(struct cli_table *table, FILE *out) {
     fputc('\n', out);
     padding = 0;
   }
+}
+
+void cli_table_flush(struct cli_table *table, FILE *out) {
+  if (!table->count) return;
+  struct column *columns = cli_alloc(table->columns * sizeof *columns);
+  size_t room = cli_table_width(out);
+  for (size_t i = 0; i < table->columns; i++)
+    columns[i] = (struct column){.natural = table->printed_widths ? table->printed_widths[i] : 0};
+  measure_columns(table, columns);
+  if (room) fit(columns, table->columns, room);
+  print_rows(table, columns, out);
+  table->printed_widths = cli_grow(table->printed_widths, table->columns * sizeof(size_t));
+  for (size_t i = 0; i < table->columns; i++) table->printed_widths[i] = columns[i].natural;
+  while (table->count > table->columns) free(table->cells[--table->count]);
   free(columns);
+}
+
+void cli_table_print(struct cli_table *table, FILE *out) {
+  cli_table_flush(table, out);
+  cli_table_fini(table);
 }

@@ -5,6 +5,7 @@
  */
 #include "cli/flow/file.h"
 #include "base/os/terminal.h"
+#include "cli/output/run_details.h"
 #include "cli/output/style.h"
 #include "flow.h"
 #include "retry_advice.h"
@@ -94,7 +95,7 @@ void run_show_event(struct run *run, const struct run_line *line, const char *fo
   va_start(values, format);
   vsnprintf(text, sizeof(text), format, values);
   va_end(values);
-  cli_message_ids(text);
+  cli_plain_ids(text);
   char step[256], *file = cli_clean_copy(run->file.name);
   pthread_mutex_lock(&screen);
   if (run->shown) fputs("\r\033[K", stderr);
@@ -239,8 +240,12 @@ static void show_failures(struct run *run, const struct run_counts *c) {
   if (shown < c->failed) printf("… and %zu more\n", c->failed - shown);
   if (run->cli->quiet || cli_store_is_memory(run->cli)) return; /* it is gone by then */
   show_again(run);
-  char kept[32];
-  if (cli_kept_until(run->cli, first, kept)) printf("their records are kept until %s\n", kept);
+  struct ff_describe_run_result failed;
+  if (cli_describe_run(run->cli, first, false, &failed, &(struct ff_error){0}) != FF_OK) return;
+  if (failed.details.retained_until)
+    printf("their records are kept until %s\n",
+           cli_time_text(failed.details.retained_until, (char[32]){0}));
+  ff_clear(&failed);
 }
 
 static size_t count_stranded(const struct run *run) {

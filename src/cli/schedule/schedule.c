@@ -183,18 +183,8 @@ static int get(struct cli *cli, char **words, struct wishes *w) {
   return CLI_OK;
 }
 
-static void add_row(struct cli_table *table, const struct ff_schedule *s) {
-  char name[300], times[300], kind[300], next[32], last[32];
-  const char *cells[] = {
-      cli_line(s->name, name, sizeof(name)), s->paused_at ? "paused" : next_time_text(s, next),
-      cli_time_text(s->run_at, last), cli_line(s->execution_kind, kind, sizeof(kind)),
-      cli_line(s->expression, times, sizeof(times))};
-  cli_table_add(table, cells);
-}
-
 /* Times are local, so the next one names the local zone. */
-static void add_row_for_people(struct cli *cli, struct cli_table *table,
-                               const struct ff_schedule *s) {
+static void add_row(struct cli *cli, struct cli_table *table, const struct ff_schedule *s) {
   char name[300], times[300], zone[80], kind[300], next[48] = "paused", last[32];
   struct ff_describe_run_result run = {0};
   struct tm parts;
@@ -216,20 +206,16 @@ static void add_row_for_people(struct cli *cli, struct cli_table *table,
 }
 
 static int list(struct cli *cli, char **words, struct wishes *w) {
-  static const char *const headings[] = {"SCHEDULE", "NEXT", "LAST", "TASK", "TIMES"};
-  static const char *const shown[] = {"SCHEDULE", "NEXT",  "LAST", "STATUS",
-                                      "TASK",     "TIMES", "ZONE"};
+  static const char *const headings[] = {"SCHEDULE", "NEXT",  "LAST", "STATUS",
+                                         "TASK",     "TIMES", "ZONE"};
   struct ff_list_schedules_args call = FF_ARGS(list_schedules);
   struct cli_pager pager = {cli, "list_schedules", "schedules", &call};
   (void)words;
   call.task = w->put.execution_kind;
   call.namespace_ = ff_text(cli->namespace_);
   call.limit = 1000;
-  if (cli_for_people()) cli_listing_begin(&pager, shown, CLI_COUNT(shown));
-  else cli_listing_begin(&pager, headings, CLI_COUNT(headings));
-  for (const struct ff_schedule *s; (s = cli_listing_next(&pager));)
-    if (cli_for_people()) add_row_for_people(cli, &pager.table, s);
-    else add_row(&pager.table, s);
+  cli_listing_begin(&pager, headings, CLI_COUNT(headings));
+  for (const struct ff_schedule *s; (s = cli_listing_next(&pager));) add_row(cli, &pager.table, s);
   return cli_listing_end(&pager, "schedules");
 }
 
@@ -262,7 +248,7 @@ static int run_now(struct cli *cli, char **words, struct wishes *w) {
   call.name = ff_text(words[0]);
   if (ff_run_schedule(cli->engine, &call, &result, &error) != FF_OK)
     return cli_fail_about(cli, words[0], &error);
-  if (cli->format == CLI_TABLE) puts(cli_id(result.execution_id.text, (char[FF_ID_MAX]){0}));
+  if (cli->format == CLI_TABLE) puts(result.execution_id.text);
   else cli_print_json("run_schedule", &result);
   ff_clear(&result);
   return CLI_OK;

@@ -29,7 +29,7 @@ static bool count_running(struct top *top) {
   struct ff_query_executions_result page;
   args.public_state = ff_text("active");
   args.limit = RUNNING_MAX;
-  args.with_details = cli_for_people();
+  args.with_details = true;
   if (top->cli->namespace_) args.namespace_ = ff_text(top->cli->namespace_);
   if (ff_query_executions(top->cli->engine, &args, &page, NULL) != FF_OK) return false;
   bool is_complete = !page.next_cursor.len;

@@ -117,7 +117,7 @@ static void take_end(struct top *top, const char *execution_id, size_t weight) {
   struct ff_describe_run_result found;
   if (cli_describe_run(top->cli, execution_id, false, &found, &(struct ff_error){0}) != FF_OK)
     return;
-  bool by_queue = cli_for_people() && found.details.queue.len;
+  bool by_queue = true && found.details.queue.len;
   if (found.outcome == FF_outcome_ok)
     top_lane(top, by_queue ? found.details.queue : found.execution.lane_id)->ended += weight;
   ff_clear(&found);

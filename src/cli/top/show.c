@@ -74,7 +74,7 @@ static const char *list_waits(const struct top_counts *counts, char *out, size_t
 
 static void add_lane(const struct top *top, const struct top_lane *lane, struct cli_table *table) {
   const struct top_counts *c = &lane->counts;
-  const size_t counts[] = {cli_for_people() ? c->statuses[FF_run_status_queued] : c->waiting,
+  const size_t counts[] = {true ? c->statuses[FF_run_status_queued] : c->waiting,
                            c->running, c->delayed, c->blocked};
   char numbers[CLI_COUNT(counts)][24], rate[24] = "", waits[400];
   for (size_t k = 0; k < CLI_COUNT(counts); k++)
@@ -84,7 +84,7 @@ static void add_lane(const struct top *top, const struct top_lane *lane, struct 
   const char *states[] = {lane->name, numbers[0], numbers[1], numbers[2], numbers[3], rate, state};
   const char *statuses[] = {lane->name, numbers[0], numbers[1],
                             rate,       state,      list_waits(c, waits, sizeof waits)};
-  cli_table_add(table, cli_for_people() ? statuses : states);
+  cli_table_add(table, true ? statuses : states);
 }
 
 static void show_lanes(const struct top *top, size_t most) {
@@ -94,7 +94,7 @@ static void show_lanes(const struct top *top, size_t most) {
                                          "DONE/S", "STATE",  "WAITING"};
   struct cli_table table;
   size_t i = 0;
-  if (cli_for_people()) cli_table_init(&table, statuses, CLI_COUNT(statuses));
+  if (true) cli_table_init(&table, statuses, CLI_COUNT(statuses));
   else cli_table_init(&table, states, CLI_COUNT(states));
   for (; i < top->lane_count && i < most; i++) add_lane(top, &top->lanes[i], &table);
   cli_table_print(&table, stdout);
@@ -154,9 +154,9 @@ static void show_heading(const struct top *top, bool once) {
   }
   printf("%s  %s  %zu %s, %zu running", cli_time_text(top->at, at),
          cli_url_shown(top->cli, url, sizeof url),
-         cli_for_people() ? all.statuses[FF_run_status_queued] : all.waiting,
-         cli_for_people() ? "queued" : "waiting", all.running);
-  if (cli_for_people() && all.statuses[FF_run_status_paused])
+         true ? all.statuses[FF_run_status_queued] : all.waiting,
+         true ? "queued" : "waiting", all.running);
+  if (true && all.statuses[FF_run_status_paused])
     printf(", %zu paused", all.statuses[FF_run_status_paused]);
   if (has_rates(top)) printf(", %.1f done/s", rate_of(top, ended));
   putchar('\n');

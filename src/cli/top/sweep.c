@@ -49,7 +49,7 @@ static void keep_failure(struct top_failures *all, const struct ff_execution *e,
   cli_line(e->execution_kind, place->kind, sizeof place->kind);
   struct ff_str reason = details->cause_message.len ? details->cause_message : e->failure_reason;
   reason = cli_reason(reason);
-  (cli_for_people() ? cli_first_line : cli_line)(reason, place->reason, sizeof place->reason);
+  (true ? cli_first_line : cli_line)(reason, place->reason, sizeof place->reason);
 }
 
 static void count(struct top *top, const struct ff_execution *e,
@@ -80,7 +80,7 @@ static bool read_failures(struct top *top) {
   args.public_state = ff_text("failed,expired");
   args.newest_first = true;
   args.limit = FAILURES_READ;
-  args.with_details = cli_for_people();
+  args.with_details = true;
   if (top->cli->namespace_) args.namespace_ = ff_text(top->cli->namespace_);
   if (ff_query_executions(top->cli->engine, &args, &page, &top->error) != FF_OK) return false;
   for (size_t i = 0; i < page.executions.count; i++)
@@ -124,7 +124,7 @@ static bool read_page(struct top *top) {
   args.created_from = top->sweep.from;
   args.cursor = ff_text(top->sweep.cursor);
   args.limit = PAGE;
-  args.with_details = cli_for_people();
+  args.with_details = true;
   if (top->cli->namespace_) args.namespace_ = ff_text(top->cli->namespace_);
   if (ff_query_executions(top->cli->engine, &args, &page, &top->error) != FF_OK) return false;
   for (size_t i = 0; i < page.executions.count; i++)
