@@ -157,9 +157,10 @@ function Frame() {
       <footer class="preferences">
         {(storedToken() || signedInUser()) && <Account />}
         <TimePreference />
-        {storedToken() && !signedInUser() && <button onClick={logOut}>Log out</button>}
+        {storedToken() && !signedInUser() && <button onClick={() => logOut()}>Log out</button>}
       </footer>
       <DialogHost />
+      <Toast />
     </div>
   );
 }
@@ -178,6 +179,5 @@ export const App = () => (
     ) : (
       scopes.value && <Frame />
     )}
-    <Toast />
   </>
 );

@@ -81,7 +81,7 @@ export class Console {
   heading = (name) => this.page.getByRole('heading', { level: 1, name, exact: true }).waitFor();
   fill = (label, text) => this.dialog.getByLabel(label).first().fill(text);
   value = (name) => this.page.getByRole('group', { name, exact: true }).locator('pre').innerText();
-  listedRuns = () => this.page.locator('td.title a.truncate').allInnerTexts();
+  listedRuns = () => this.page.locator('td.title a:is(.name, .truncate)').allInnerTexts();
 
   async click(locator) {
     this.clicks++;

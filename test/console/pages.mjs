@@ -1,24 +1,21 @@
-// Runs the browser tests of the console. `pages.mjs WORD…` runs only the cases whose names contain one of the words.
+// Runs the browser tests of the console. pages.sh describes the arguments.
 //
-// All cases share one server and one browser, and run in the order of the imports below. The cases in jobs.mjs and
+// All cases share one server and one browser, and run in the order of the files below. The cases in jobs.mjs and
 // appearance.mjs use the runs of sample.py. The others create runs with task names of their own.
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
-import './cases/appearance.mjs';
-import './cases/jobs.mjs';
-import './cases/runs.mjs';
-import './cases/run.mjs';
-import './cases/control.mjs';
-import './cases/operations.mjs';
-import './cases/backlog.mjs';
-import './cases/dialogs.mjs';
-import './cases/safety.mjs';
-import './cases/events.mjs';
-import './cases/access.mjs';
-import './cases/connection.mjs';
-import './cases/store-outage.mjs';
 import { cases, Console, launchBrowser, newProfile, PATIENCE_MS } from './harness.mjs';
 import { Server } from './server.mjs';
+
+const FILES = [
+  ...['appearance', 'jobs', 'runs', 'run', 'control', 'operations', 'backlog', 'dialogs', 'safety', 'events'],
+  ...['long-names', 'access', 'connection', 'store-outage', 'two-servers'],
+];
+for (const file of FILES) {
+  const first = cases.length;
+  await import(`./cases/${file}.mjs`);
+  for (const testCase of cases.slice(first)) testCase.name = `${file}: ${testCase.name}`;
+}
 
 /** The cases share a tab, because opening one costs more than most cases. */
 async function openTab(browser, server) {
@@ -47,9 +44,13 @@ async function runCase({ name, run }, { problems, page }, server) {
   }
 }
 
-const words = process.argv.slice(2);
+const words = process.argv.slice(2).filter((word) => word !== '--list');
 const chosen = cases.filter(({ name }) => !words.length || words.some((word) => name.includes(word)));
 assert.ok(chosen.length, `no case matches ${words.join(', ')}`);
+if (process.argv.includes('--list')) {
+  console.log(chosen.map(({ name }) => name).join('\n'));
+  process.exit(0);
+}
 const folder = mkdtempSync('store-');
 const server = await new Server(process.env.TEST_STORE_URL ?? `sqlite:${folder}/console.db`).start();
 let passed = 0;

@@ -23,6 +23,14 @@ export async function stopProcess(child, signal) {
   await withDeadline(child, exited);
 }
 
+/** Returns the URL of a private database, which is stopped when `stack` is disposed. */
+export async function startPostgres(stack) {
+  const database = spawn(`${process.env.SOURCE_DIR}/test/servers/serve`, ['postgres']);
+  stack.defer(() => stopProcess(database, 'SIGTERM'));
+  for await (const url of createInterface({ input: database.stdout })) return url;
+  throw new Error('PostgreSQL did not start');
+}
+
 export class Server {
   port = 0;
   token = 'administrator';
@@ -61,6 +69,7 @@ export class Server {
   }
 
   stop = (signal = 'SIGTERM') => stopProcess(this.child, signal);
+  [Symbol.asyncDispose] = () => this.stop('SIGKILL');
 
   /** Starts sample.py on first use, and resolves when its runs have settled. */
   withSample = () => (this.sampleReady ??= this.#startSample());
@@ -144,8 +153,8 @@ export class Server {
     await this.call('suspend', { handle, suspension_id: randomUUID(), waitpoints, resume_condition, reason_code });
   }
 
-  /** Creates the flow extract → clean → load in its own queue, and returns its ID. */
-  async createFlow(name) {
+  /** Creates a flow of consecutive steps in its own queue, and returns its ID. */
+  async createFlow(name, steps = ['extract', 'clean', 'load']) {
     const flow_id = randomUUID();
     const member = (step) => ({ name: step, lane_id: name, execution_kind: 'ff-flow', tags: { 'flow.step': step } });
     await this.call('create_flow_graph', {
@@ -153,11 +162,8 @@ export class Server {
       flow_kind: name,
       namespace: name,
       creator_identity: 'test',
-      members: ['extract', 'clean', 'load'].map(member),
-      edges: [
-        { upstream: 'extract', downstream: 'clean' },
-        { upstream: 'clean', downstream: 'load' },
-      ],
+      members: steps.map(member),
+      edges: steps.slice(1).map((downstream, i) => ({ upstream: steps[i], downstream })),
     });
     return flow_id;
   }

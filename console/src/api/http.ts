@@ -1,6 +1,15 @@
 // Requests to the server.
 import { signal } from '@preact/signals';
-import { identity, logOut, needsLogin, scopes, signedInUser, signInProblem, storedToken } from './session';
+import {
+  identity,
+  logOut,
+  logoutReason,
+  needsLogin,
+  scopes,
+  signedInUser,
+  signInProblem,
+  storedToken,
+} from './session';
 import type { Identity, Scope } from './session';
 
 const script = import.meta.url;
@@ -8,6 +17,14 @@ const script = import.meta.url;
 export const API_ROOT = new URL(import.meta.env.DEV ? '/' : '..', script).href;
 
 export const connectionLost = signal(false);
+let connection = new AbortController();
+
+/** Fails every open request. A frozen server accepts connections, so they would otherwise wait indefinitely. */
+export function dropConnection() {
+  connectionLost.value = true;
+  connection.abort();
+  connection = new AbortController();
+}
 
 export class ApiError extends Error {
   constructor(
@@ -20,6 +37,9 @@ export class ApiError extends Error {
   }
 }
 
+/** Without a response from the server itself, there is no telling whether a change was applied. */
+export const isOutcomeUnknown = (error: unknown) => error instanceof ApiError && [0, 502, 504].includes(error.status);
+
 async function errorFrom(response: Response): Promise<ApiError> {
   type Body = { detail?: string; error?: string; code?: string; context?: { field?: string; reason?: string } };
   const body = (await response.json().catch(() => ({}))) as Body;
@@ -29,14 +49,15 @@ async function errorFrom(response: Response): Promise<ApiError> {
   return new ApiError(response.status, message, body.code, body.context?.reason);
 }
 
-export async function request(path: string, options: RequestInit = {}): Promise<Response> {
+async function request(path: string, options: RequestInit = {}): Promise<Response> {
   const token = storedToken();
   const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...options.headers };
   // When a session ends, a proxy may redirect to its identity provider, where a script cannot follow.
   const redirect = signedInUser() ? 'manual' : 'follow';
+  const signal = AbortSignal.any([connection.signal, options.signal ?? []].flat());
   let response: Response;
   try {
-    response = await fetch(API_ROOT + path, { ...options, headers, redirect });
+    response = await fetch(API_ROOT + path, { ...options, headers, redirect, signal });
   } catch (error) {
     if (options.signal?.aborted) throw error;
     connectionLost.value = true;
@@ -45,13 +66,17 @@ export async function request(path: string, options: RequestInit = {}): Promise<
   connectionLost.value = response.status === 502 || response.status === 504; // a proxy without its server
   if (signedInUser() && (response.status === 401 || response.type === 'opaqueredirect'))
     signInProblem.value = 'Your session has expired. Reload the page to sign in again.';
-  else if (response.status === 401 && token === storedToken()) logOut();
+  else if (response.status === 401 && token === storedToken())
+    logOut(token && !needsLogin.value ? 'The server no longer accepts your token. Log in again.' : logoutReason.value);
   if (!response.ok) throw await errorFrom(response);
   return response;
 }
 
 export const get = async <T>(path: string, abort?: AbortSignal): Promise<T> =>
   (await request(path, { signal: abort })).json() as Promise<T>;
+
+/** For a response with users' values, whose numbers JSON.parse could round. */
+export const getText = async (path: string, abort: AbortSignal) => (await request(path, { signal: abort })).text();
 
 /** A string is sent as it is, so that large numbers keep their digits. */
 export async function post<T = unknown>(path: string, body: object | string = {}, abort?: AbortSignal): Promise<T> {
@@ -75,6 +100,7 @@ export async function loadScopes(): Promise<void> {
   identity.value = await get<Identity>('v1/whoami');
   scopes.value = granted.scopes;
   needsLogin.value = false;
+  logoutReason.value = '';
 }
 
 /** Yields the complete lines of a streaming response, in the batches in which they arrive. */

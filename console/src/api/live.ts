@@ -2,7 +2,7 @@
 import { effect, signal } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { setServerTime } from '../lib/clock';
-import { connectionLost, readLines } from './http';
+import { connectionLost, dropConnection, readLines } from './http';
 import { needsLogin, signInProblem } from './session';
 import type { Overview } from './types';
 
@@ -30,20 +30,28 @@ export function sleep(ms: number, abort?: AbortSignal) {
   });
 }
 
+/** The server sends a line at least every 5 seconds. */
+const SILENCE_MAX_MS = 15_000;
+
+function applyChange(line: string) {
+  const message = JSON.parse(line) as { at: number; overview?: Overview; error?: { code: string; detail?: string } };
+  setServerTime(message.at);
+  if (message.overview) overview.value = message.overview;
+  if (storeProblem.peek() && !message.error) refresh();
+  storeProblem.value = message.error ? (message.error.detail ?? message.error.code) : '';
+  changes.value++;
+}
+
 async function readChanges(abort: AbortSignal) {
-  for await (const lines of readLines('v1/changes?failed=false', abort)) {
-    for (const line of lines.filter(Boolean)) {
-      const message = JSON.parse(line) as {
-        at: number;
-        overview?: Overview;
-        error?: { code: string; detail?: string };
-      };
-      setServerTime(message.at);
-      if (message.overview) overview.value = message.overview;
-      if (storeProblem.peek() && !message.error) refresh();
-      storeProblem.value = message.error ? (message.error.detail ?? message.error.code) : '';
-      changes.value++;
+  let watchdog = setTimeout(dropConnection, SILENCE_MAX_MS);
+  try {
+    for await (const lines of readLines('v1/changes?failed=false', abort)) {
+      clearTimeout(watchdog);
+      watchdog = setTimeout(dropConnection, SILENCE_MAX_MS);
+      lines.filter(Boolean).forEach(applyChange);
     }
+  } finally {
+    clearTimeout(watchdog);
   }
 }
 

@@ -1,8 +1,9 @@
 // Reading and changing runs, and the tasks and queues that they belong to.
+import { rawFields } from '../lib/json';
 import type { Status } from '../lib/status';
 import { call, get, post, type ApiError } from './http';
 import { userName } from './session';
-import type { Answered, Counts, Execution, RetryPlan, Run, Task } from './types';
+import type { Answered, Counts, Execution, Failure, RetryPlan, Run, Task } from './types';
 
 export interface RunPage {
   runs: Run[];
@@ -33,6 +34,13 @@ type Parameters = URLSearchParams | Record<string, string>;
 const SEARCH_PATIENCE_MS = 1000;
 
 export const runPath = (idOrKey: string) => `v1/runs/${encodeURIComponent(idOrKey)}`;
+
+/** Parses a run, a step or an attempt, and keeps every digit in the details of its error. */
+export function parseWithError<T extends { error?: Failure }>(json: string): T {
+  const parsed = JSON.parse(json) as T;
+  if (parsed.error) parsed.error.detailsText = rawFields(rawFields(json).get('error')!).get('details');
+  return parsed;
+}
 
 /** The server examines a bounded number of runs for each page, so this continues past empty pages for a while. */
 export async function listRuns(parameters: Parameters, limit: number, abort: AbortSignal, after = '') {

@@ -11,6 +11,8 @@ export const SESSION_HOURS = 12;
 /** Null until the server has accepted this browser. */
 export const scopes = signal<readonly Scope[] | null>(null);
 export const needsLogin = signal(false);
+/** Why the last session ended, unless the user logged out. */
+export const logoutReason = signal('');
 /** Why a user behind a proxy cannot continue. Entering a token would not help. */
 export const signInProblem = signal('');
 
@@ -47,13 +49,19 @@ export function describeAccess(): string {
   return granted.join() === 'read' ? 'Role: viewer' : `Scopes: ${granted.join(', ')}`;
 }
 
+function forgetSession(reason: string) {
+  localStorage.removeItem(SESSION_KEY);
+  localStorage.removeItem(NAME_KEY);
+  logoutReason.value = reason;
+}
+
 export function storedToken(): string | null {
   const session = JSON.parse(localStorage.getItem(SESSION_KEY) ?? 'null') as {
     token: string;
     expires_at: number;
   } | null;
   if (session && session.expires_at > Date.now()) return session.token;
-  if (session) localStorage.removeItem(SESSION_KEY);
+  if (session) forgetSession(`Your session has expired after ${SESSION_HOURS} hours. Log in again.`);
   return null;
 }
 
@@ -61,8 +69,8 @@ export function storeToken(token: string) {
   localStorage.setItem(SESSION_KEY, JSON.stringify({ token, expires_at: Date.now() + SESSION_HOURS * 3_600_000 }));
 }
 
-export function logOut() {
-  localStorage.removeItem(SESSION_KEY);
+export function logOut(reason = '') {
+  forgetSession(reason);
   scopes.value = null;
   identity.value = null;
   needsLogin.value = true;

@@ -6,7 +6,8 @@ export type Counts = Partial<Record<Status, number>>;
 export interface Failure {
   type?: string;
   message?: string;
-  details?: unknown;
+  /** JSON text. Only `parseWithError` sets it. */
+  detailsText?: string;
 }
 
 export interface RunName {

@@ -50,9 +50,10 @@ export function filterToText(filter: Filter): string {
   return [...terms, filter.q ?? ''].join(' ').trim();
 }
 
+/** The quotes enclose the whole value, or the part after the name of a tag. */
 function unquote(value: string): string {
   try {
-    return value.startsWith('"') ? (JSON.parse(value) as string) : value;
+    return value.replace(/^([^\s"=]+=)?(".*)$/s, (_, name = '', quoted: string) => `${name}${JSON.parse(quoted)}`);
   } catch {
     return value;
   }
@@ -62,7 +63,7 @@ function unquote(value: string): string {
 export function filterFromText(text: string): Filter {
   const filter: Filter = {};
   const words: string[] = [];
-  for (const [word, name, value] of text.matchAll(/(\w+):("(?:\\.|[^"\\])*"|\S*)|\S+/g)) {
+  for (const [word, name, value] of text.matchAll(/(\w+):((?:[^\s"=]+=)?"(?:\\.|[^"\\])*"|\S*)|\S+/g)) {
     if (!name || !Object.hasOwn(TERMS, name)) words.push(word);
     else if (name === 'tag') (filter.tag ??= []).push(unquote(value));
     else filter[name as 'task'] = unquote(value);

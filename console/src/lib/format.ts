@@ -78,8 +78,9 @@ export function byteSize(n: number): string {
   return n < 2 ** 20 ? `${(n / 1024).toFixed(1)} KiB` : `${(n / 2 ** 20).toFixed(1)} MiB`;
 }
 
-/** "1m=500,1h=9000" becomes "500 per 1m, 9000 per 1h". */
-export const rateLimit = (per = '') => per.replace(/([^,=]+)=(\d+)/g, '$2 per $1').replaceAll(',', ', ');
+/** "1m=500 1h=9000" becomes "500 per 1m, 9000 per 1h". */
+export const rateLimit = (per = '') =>
+  Array.from(per.matchAll(/([^\s,=]+)=(\d+)/g), ([, window, starts]) => `${starts} per ${window}`).join(', ');
 
 /** Converts the low-level API's ID to the form that the console and the command line show. */
 export const plainId = (id: string) => id.replace(/^\{fp:(\d+)\}:/, '$1.');

@@ -103,7 +103,9 @@ const ANSWERED_COLUMNS: Column<Answered>[] = [
   {
     name: 'Run',
     cell: (row) => (
-      <a href={runLink(row.run)}>{row.run_key || (row.task === 'ff-approval' && row.name) || row.task || row.run}</a>
+      <a class="name" href={runLink(row.run)}>
+        {row.run_key || (row.task === 'ff-approval' && row.name) || row.task || row.run}
+      </a>
     ),
     class: 'title',
   },
@@ -119,7 +121,7 @@ const ANSWERED_COLUMNS: Column<Answered>[] = [
     name: 'Question',
     cell: (row) => (
       <>
-        <div class="truncate">{row.question}</div>
+        <div class="clamp">{row.question}</div>
         {row.comment && <small class="clamp">“{row.comment}”</small>}
       </>
     ),
@@ -127,11 +129,7 @@ const ANSWERED_COLUMNS: Column<Answered>[] = [
   },
   {
     name: 'By',
-    cell: (row) => (
-      <div class="truncate audit-name" title={describeSender(row)}>
-        {describeSender(row)}
-      </div>
-    ),
+    cell: (row) => <div class="name">{describeSender(row)}</div>,
   },
   { name: 'Answered', cell: (row) => <Time at={row.answered_at} />, class: 'number' },
 ];

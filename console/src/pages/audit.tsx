@@ -53,7 +53,7 @@ const COLUMNS: Column<Entry>[] = [
   {
     name: 'Actor',
     cell: ({ actor }) => (
-      <a class="truncate audit-name" title={actor} href={link('audit', '', { actor })}>
+      <a class="name" href={link('audit', '', { actor })}>
         {actor}
       </a>
     ),
@@ -61,7 +61,7 @@ const COLUMNS: Column<Entry>[] = [
   {
     name: 'Subject',
     cell: (entry) => (
-      <div class="truncate audit-name" title={entry.subject}>
+      <div class={entry.run && entry.subject === entry.run ? 'truncate' : 'name'}>
         <Subject entry={entry} />
       </div>
     ),
@@ -69,7 +69,7 @@ const COLUMNS: Column<Entry>[] = [
   {
     name: 'Details',
     cell: (entry) => (
-      <div class="truncate muted" title={describeDetails(entry)}>
+      <div class="clamp muted" title={describeDetails(entry)}>
         {describeDetails(entry)}
       </div>
     ),

@@ -5,12 +5,13 @@ import type { Incident, Run } from '../api/types';
 import { filterToParameters } from '../lib/filter';
 
 const ERROR_TYPES_EXAMINED = 5;
-const RUNS_EXAMINED = 50;
+const RUNS_EXAMINED = 100;
 
-/** Oldest first, because a parent is older than its children. */
+/** Returns no runs if there are too many, because a sample doesn't show that all children have the same parent task. */
 async function loadFailures(error: string, abort: AbortSignal): Promise<Run[]> {
-  const filter = { status: 'failed', error, finished: '1h', dismissed: 'no', order: 'oldest' };
-  return (await listRuns(filterToParameters(filter), RUNS_EXAMINED, abort)).runs;
+  const filter = { status: 'failed', error, finished: '1h', dismissed: 'no' };
+  const { runs, next } = await listRuns(filterToParameters(filter), RUNS_EXAMINED, abort);
+  return next ? [] : runs;
 }
 
 function topmostFailure(run: Run, failures: Run[]): Run {
@@ -21,7 +22,7 @@ function topmostFailure(run: Run, failures: Run[]): Run {
 /** The API lists a failure handler as a child, but a handler doesn't cause its parent's failure. */
 export const isOfHandler = ({ task }: Incident) => task?.endsWith('.after_failure');
 
-/** Maps the incident of child runs to the incident of their failed ancestors, if all examined children share one. */
+/** Maps the incident of child runs to the incident of their failed ancestors, if all children share one. */
 export function useParentIncidents(incidents: Incident[]): Map<Incident, Incident> {
   const failed = incidents.filter(({ cause, error_type }) => cause === 'failed' && error_type);
   const alike = (child: Incident) => failed.filter((other) => !other.children && other.error_type === child.error_type);

@@ -1,9 +1,9 @@
 // What needs attention, grouped by cause. Each row has its remedy.
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { get } from '../api/http';
+import { getText } from '../api/http';
 import { REFRESH, useQuery } from '../api/live';
-import { listRuns, runPath, setQueueState, setTaskPaused } from '../api/runs';
+import { listRuns, parseWithError, runPath, setQueueState, setTaskPaused } from '../api/runs';
 import type { Incident, Overview, Run } from '../api/types';
 import { filterToParameters, type Filter } from '../lib/filter';
 import {
@@ -243,7 +243,7 @@ function groupRows({ incidents = [], attention }: Overview, parents: Map<Inciden
 function NewestError({ filter }: { filter: Filter }) {
   const load = async (abort: AbortSignal) => {
     const [run] = (await listRuns(filterToParameters(filter), 1, abort)).runs;
-    return run ? get<Run>(`${runPath(run.id)}?input=false`, abort) : null;
+    return run ? parseWithError<Run>(await getText(`${runPath(run.id)}?input=false`, abort)) : null;
   };
   return (
     <div class="part">
@@ -278,8 +278,8 @@ function IncidentRow({ row }: { row: Row }) {
   return (
     <li>
       <StatusBadge status={row.status} label={row.label} />
-      <div class="truncate">
-        <a href={row.href}>{row.title}</a> <span class="muted">{row.detail}</span>
+      <div class="what">
+        <a href={row.href}>{row.title}</a> <span class="truncate muted">{row.detail}</span>
       </div>
       <span class="when muted">
         {row.at && <RelativeTime at={row.at} />}
@@ -303,7 +303,8 @@ function IncidentRow({ row }: { row: Row }) {
 
 export function Incidents({ overview }: { overview: Overview }) {
   const [expanded, setExpanded] = useState(false);
-  const groups = [useLoops().map(loopRow), ...groupRows(overview, useParentIncidents(overview.incidents ?? []))];
+  const { loops, caveat } = useLoops();
+  const groups = [loops.map(loopRow), ...groupRows(overview, useParentIncidents(overview.incidents ?? []))];
   const rows = groups.flatMap((group) =>
     expanded || group.length === ROWS_OF_EACH_CAUSE + 1 ? group : group.slice(0, ROWS_OF_EACH_CAUSE),
   );
@@ -326,6 +327,7 @@ export function Incidents({ overview }: { overview: Overview }) {
           </button>
         </Note>
       )}
+      {caveat && <Note>{caveat}</Note>}
       {overview.attention.more_failed && <Note>There are too many failures to count them all.</Note>}
     </Card>
   );

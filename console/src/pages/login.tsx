@@ -1,7 +1,7 @@
 import type { TargetedSubmitEvent } from 'preact';
 import { useState } from 'preact/hooks';
 import { ApiError, loadScopes } from '../api/http';
-import { SESSION_HOURS, storeToken } from '../api/session';
+import { logoutReason, SESSION_HOURS, storeToken } from '../api/session';
 import { Field } from '../ui/actions';
 import { Icon } from '../ui/icon';
 import { Alert } from '../ui/layout';
@@ -24,7 +24,7 @@ export const SignInProblemPage = ({ problem }: { problem: string }) => (
 );
 
 export function LoginPage() {
-  const [error, setError] = useState('');
+  const [error, setError] = useState(logoutReason.value);
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
     const token = (new FormData(event.currentTarget).get('token') as string).trim();

@@ -9,7 +9,7 @@ import { Card, Loaded, Page } from '../ui/layout';
 import { currentPeriod, PeriodTabs, StatTiles, ThroughputChart, useStats } from '../ui/stats';
 import { Value } from '../ui/value';
 import { Incidents } from './incidents';
-import { RunTable } from './runs/table';
+import { FirstRuns } from './runs/table';
 
 const RECENT_RUNS = 8;
 
@@ -58,7 +58,9 @@ export function OverviewPage() {
             <Incidents overview={data} />
             {data.newest.length > 0 && (
               <Card title="Recent runs" tools={<a href={link('runs')}>All runs</a>}>
-                <Loaded query={recent}>{({ runs }) => <RunTable runs={runs} />}</Loaded>
+                <Loaded query={recent}>
+                  {(page) => <FirstRuns page={page} href={link('runs')} empty="No runs yet." />}
+                </Loaded>
               </Card>
             )}
           </>

@@ -189,7 +189,7 @@ const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
     name: 'Schedule',
     cell: ({ name, execution_kind: task, orphaned }) => (
       <>
-        <a class="truncate" href={link('tasks', task)} title={`Task ${task}`}>
+        <a class="name" href={link('tasks', task)} title={`Task ${task}`}>
           {name}
         </a>
         {orphaned && <small class="warn">No worker defines its task</small>}
@@ -201,7 +201,7 @@ const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
     name: 'When',
     cell: ({ expression, zone = 'UTC' }) => (
       <div class="stacked">
-        <code>{expression}</code> <small>{zone}</small>
+        <code class="name">{expression}</code> <small class="name">{zone}</small>
       </div>
     ),
   },
@@ -210,7 +210,7 @@ const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
     cell: ({ paused_at, next_at, zone = 'UTC', note }) => (
       <div class="stacked">
         {paused_at ? <StatusBadge status="paused" /> : next_at ? <RelativeTime at={next_at} /> : 'Ended'}
-        <small class={paused_at ? 'truncate name' : undefined}>
+        <small class={paused_at ? 'name' : undefined}>
           {paused_at ? note : next_at > 0 && absoluteTime(next_at, 'zoned', zone)}
         </small>
       </div>

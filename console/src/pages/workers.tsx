@@ -87,10 +87,10 @@ const IDENTITY_COLUMNS: Column<Identity>[] = [
     name: 'Worker',
     cell: ({ host, pid, app, sdk, worker_id, worker_instance_id }) => (
       <>
-        <div class="truncate" title={worker_instance_id}>
+        <div class="name" title={worker_instance_id}>
           {host ? [host, pid].filter(Boolean).join(':') : worker_instance_id}
         </div>
-        <small class="truncate">{[app, sdk].filter(Boolean).join(' · ') || worker_id}</small>
+        <small class="name">{[app, sdk].filter(Boolean).join(' · ') || worker_id}</small>
       </>
     ),
     class: 'title',

@@ -1,33 +1,55 @@
 // Buttons and dialogs that change something, and the message that reports the outcome.
 import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { isOutcomeUnknown } from '../api/http';
 import { refresh } from '../api/live';
 import { may, type Scope } from '../api/session';
 import { Icon } from './icon';
 import { Alert } from './layout';
 
-const toast = signal<{ text: string; isError: boolean } | null>(null);
+/** A warning reports an action that was only partly applied. */
+export type Outcome = string | { warning: string };
+
+const toast = signal<{ text: string; tone?: 'warn' | 'bad' } | null>(null);
 let toastTimer = 0;
 
-export function showToast(text: string, isError = false) {
-  toast.value = { text, isError };
+/** Only a success disappears by itself. */
+function showToast(text: string, tone?: 'warn' | 'bad') {
+  toast.value = { text, tone };
   clearTimeout(toastTimer);
-  if (!isError) toastTimer = setTimeout(() => (toast.value = null), 8000);
+  if (!tone) toastTimer = setTimeout(() => (toast.value = null), 8000);
 }
 
-export const Toast = () => (
-  <div role="status">
-    {toast.value && (
-      <p class={toast.value.isError ? 'toast bad' : 'toast'}>
-        {toast.value.text}
-        <button class="icon-button" aria-label="Dismiss message" onClick={() => (toast.value = null)}>
-          <Icon name="close" />
-        </button>
-      </p>
-    )}
-  </div>
-);
+export const showError = (error: Error) => showToast(error.message, 'bad');
+
+function showOutcome(outcome: Outcome) {
+  if (typeof outcome !== 'string') showToast(outcome.warning, 'warn');
+  else if (outcome) showToast(outcome);
+}
+
+const describeFailure = (error: unknown) =>
+  (error as Error).message +
+  (isOutcomeUnknown(error) ? ' The action may have been applied. It is safe to repeat.' : '');
+
+export function Toast() {
+  useEffect(() => () => void (toast.value = null), []); // the next user must not see it
+  return (
+    <div role="status">
+      {toast.value && (
+        <p class={`toast ${toast.value.tone ?? ''}`}>
+          {toast.value.text}
+          <button class="icon-button" aria-label="Dismiss message" onClick={() => (toast.value = null)}>
+            <Icon name="close" />
+          </button>
+        </p>
+      )}
+    </div>
+  );
+}
+
+/** By the second click of a double click, another button can be under the pointer, such as Resume in place of Pause. */
+const isRepeatedClick = (event: MouseEvent) => event.detail > 1;
 
 interface ButtonProps {
   /** The button is hidden from a token without this scope. */
@@ -42,20 +64,21 @@ const accessibleName = ({ children, subject }: ButtonProps) => subject && `${chi
 
 /** Acts at once, so use it only for what is harmless or easy to undo. */
 export function ActionButton(props: ButtonProps & { action: () => Promise<unknown>; done: string }) {
-  const busy = useRef(false);
+  const [busy, setBusy] = useState(false);
   if (!may(props.scope)) return null;
-  const click = async () => {
-    if (busy.current) return;
-    busy.current = true;
+  const click = async (event: MouseEvent) => {
+    if (busy || isRepeatedClick(event)) return;
+    setBusy(true);
     await props.action().then(
       () => showToast(props.done),
-      (error: Error) => showToast(error.message, true),
+      (error) => showToast(describeFailure(error), 'bad'),
     );
-    busy.current = false;
+    setBusy(false);
     refresh();
   };
+  // A disabled button would lose the focus.
   return (
-    <button class={props.class} aria-label={accessibleName(props)} onClick={click}>
+    <button class={props.class} aria-label={accessibleName(props)} aria-disabled={busy} onClick={click}>
       {props.children}
     </button>
   );
@@ -69,7 +92,11 @@ export const openDialog = (dialog: JSX.Element) => void (currentDialog.value = d
 
 export const DialogButton = (props: ButtonProps & { dialog: JSX.Element }) =>
   may(props.scope) ? (
-    <button class={props.class} aria-label={accessibleName(props)} onClick={() => openDialog(props.dialog)}>
+    <button
+      class={props.class}
+      aria-label={accessibleName(props)}
+      onClick={(event) => isRepeatedClick(event) || openDialog(props.dialog)}
+    >
       {props.children}
     </button>
   ) : null;
@@ -82,13 +109,15 @@ interface DialogProps {
   confirm?: string;
   /** Replaces "Cancel" if the action itself is a cancellation. */
   dismiss?: string;
+  /** Closing the dialog stops the action. Other dialogs stay open until the server has responded. */
+  stoppable?: boolean;
   danger?: boolean;
   disabled?: boolean;
   /** Returns the message to show, if any. If it throws, the dialog stays open and shows the error. */
-  onSubmit?: (field: (name: string) => string) => Promise<string>;
+  onSubmit?: (field: (name: string) => string) => Promise<Outcome>;
 }
 
-export function Dialog({ title, children, confirm, dismiss, danger, disabled, onSubmit }: DialogProps) {
+export function Dialog({ title, children, confirm, dismiss, stoppable, danger, disabled, onSubmit }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   const [busy, setBusy] = useState(false);
@@ -104,35 +133,49 @@ export function Dialog({ title, children, confirm, dismiss, danger, disabled, on
     if (!document.activeElement?.matches(TEXT_FIELDS))
       element.current!.querySelector<HTMLElement>(TEXT_FIELDS)?.focus();
   }, [disabled]);
+  // A rejection often means that the page is out of date. Reloading any earlier would change what the dialog acts on.
+  const hasFailed = useRef(false);
+  useEffect(() => () => void (hasFailed.current && refresh()), []);
   // A response or the close event can arrive when the next dialog is already open.
   const closeIfShown = () => element.current && closeDialog();
+  const isLocked = busy && !stoppable;
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     setBusy(true);
     setError('');
     try {
-      const message = await onSubmit!((name) => (form.get(name) as string | null) ?? '');
-      if (message) showToast(message);
+      showOutcome(await onSubmit!((name) => (form.get(name) as string | null) ?? ''));
       closeIfShown();
       refresh();
     } catch (failure) {
-      setError((failure as Error).message);
+      hasFailed.current = true;
+      if (!element.current) showToast(describeFailure(failure), 'bad');
+      setError(describeFailure(failure));
       setBusy(false);
     }
   };
   return (
-    <dialog ref={element} onCancel={closeIfShown} onClose={closeIfShown} aria-labelledby={titleId}>
+    <dialog
+      ref={element}
+      onCancel={(event) => (isLocked ? event.preventDefault() : closeIfShown())}
+      onClose={closeIfShown}
+      aria-labelledby={titleId}
+    >
       <form onSubmit={submit}>
         <h2 id={titleId}>{title}</h2>
         <div class="dialog-body">{children}</div>
         {error && <Alert>{error}</Alert>}
         <div class="dialog-buttons">
-          <button type="button" onClick={closeDialog}>
+          <button type="button" disabled={isLocked} onClick={(event) => isRepeatedClick(event) || closeDialog()}>
             {dismiss ?? (confirm ? 'Cancel' : 'Close')}
           </button>
           {confirm && (
-            <button class={danger ? 'primary danger' : 'primary'} disabled={busy || disabled}>
+            <button
+              class={danger ? 'primary danger' : 'primary'}
+              disabled={busy || disabled}
+              onClick={(event) => isRepeatedClick(event) && event.preventDefault()}
+            >
               {confirm}
             </button>
           )}

@@ -174,7 +174,7 @@ export function SearchBox() {
             onClick={() => choose(suggestion)}
           >
             {suggestion.status && <StatusIcon status={suggestion.status} />}
-            <span class="truncate">{suggestion.label}</span> <small class="truncate">{suggestion.hint}</small>
+            <span class="name">{suggestion.label}</span> <small class="truncate">{suggestion.hint}</small>
           </li>
         ))}
       </ul>

@@ -1,7 +1,10 @@
 // A table whose rows become cards on a narrow screen.
 import { Fragment, type ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { atLeast } from '../lib/format';
+import { atLeast, count } from '../lib/format';
+import { Note } from './layout';
+
+const ROWS_PER_CLICK = 200;
 
 export interface Column<T> {
   name: string;
@@ -30,8 +33,6 @@ interface TableProps<T> {
   rows: readonly T[];
   columns: (Column<T> | false)[];
   rowKey: (row: T) => string;
-  /** The most rows to show, after sorting. */
-  limit?: number;
   /** Replaces the table's own state, for a caller that sorts a longer list. */
   sorting?: SortState;
   /** More rows to show after this row. */
@@ -45,7 +46,8 @@ const compare = (a: string | number, b: string | number) =>
 export const sortRows = <T,>(rows: readonly T[], sortBy: (row: T) => string | number, sign: number) =>
   rows.toSorted((a, b) => sign * compare(sortBy(a), sortBy(b)));
 
-export function Table<T>({ label, rowKey, after, limit, sorting, ...props }: TableProps<T>) {
+export function Table<T>({ label, rowKey, after, sorting, ...props }: TableProps<T>) {
+  const [limit, setLimit] = useState(ROWS_PER_CLICK);
   const ownSorting = useState<Sort>();
   const [sort, setSort] = sorting ?? ownSorting;
   const columns = props.columns.filter((column) => column !== false);
@@ -67,37 +69,47 @@ export function Table<T>({ label, rowKey, after, limit, sorting, ...props }: Tab
       (column.header ?? (column.class === 'actions' ? <span class="sr-only">{name}</span> : name))
     );
   return (
-    <table aria-label={label}>
-      <thead>
-        <tr>
-          {columns.map((column) => (
-            <th
-              key={column.name}
-              scope="col"
-              class={column.class}
-              title={column.hint}
-              aria-sort={column.name === sort?.name ? direction : undefined}
-            >
-              {headerOf(column)}
-            </th>
+    <>
+      <table aria-label={label}>
+        <thead>
+          <tr>
+            {columns.map((column) => (
+              <th
+                key={column.name}
+                scope="col"
+                class={column.class}
+                title={column.hint}
+                aria-sort={column.name === sort?.name ? direction : undefined}
+              >
+                {headerOf(column)}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row) => (
+            <Fragment key={rowKey(row)}>
+              <tr>
+                {columns.map((column) => (
+                  <td key={column.name} class={column.class} data-label={column.name}>
+                    {column.cell(row)}
+                  </td>
+                ))}
+              </tr>
+              {after?.(row)}
+            </Fragment>
           ))}
-        </tr>
-      </thead>
-      <tbody>
-        {rows.map((row) => (
-          <Fragment key={rowKey(row)}>
-            <tr>
-              {columns.map((column) => (
-                <td key={column.name} class={column.class} data-label={column.name}>
-                  {column.cell(row)}
-                </td>
-              ))}
-            </tr>
-            {after?.(row)}
-          </Fragment>
-        ))}
-      </tbody>
-    </table>
+        </tbody>
+      </table>
+      {sorted.length > limit && (
+        <Note>
+          Showing {count(limit)} of {count(sorted.length)}.{' '}
+          <button class="link" onClick={() => setLimit(limit + ROWS_PER_CLICK)}>
+            Show more
+          </button>
+        </Note>
+      )}
+    </>
   );
 }
 

@@ -64,9 +64,7 @@ export function ErrorDetails({ error, parts }: { error: Failure; parts?: Traceba
   const rest = isCut ? message : message.slice(line.length).replace(/^\n+/, '');
   return (
     <>
-      <p class="error-line">
-        <span class="clamp">{errorLine(error)}</span>
-      </p>
+      <p class="error-line">{errorLine(error)}</p>
       {parts?.length && !isCut ? (
         <Tracebacks message={message} parts={parts} />
       ) : (
@@ -76,7 +74,7 @@ export function ErrorDetails({ error, parts }: { error: Failure; parts?: Traceba
           </div>
         )
       )}
-      {error.details !== undefined && <Value text={JSON.stringify(error.details)} label="Error details" />}
+      {error.detailsText && <Value text={error.detailsText} label="Error details" />}
     </>
   );
 }

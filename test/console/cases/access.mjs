@@ -1,13 +1,13 @@
-// Sign-in through nginx, approvers, the audit log and encrypted values.
+// Sign-in through nginx and oauth2-proxy, approvers, the audit log and encrypted values.
 import assert from 'node:assert/strict';
 import { audit } from '../audit.mjs';
 import { Console, test, testChangingBrowser } from '../harness.mjs';
-import { withProxy } from '../proxy.mjs';
+import { withSignIn } from '../proxy.mjs';
 import { ask, fail, log, save, suspend } from '../server.mjs';
 
 const testBehindProxy = (name, run) =>
   testChangingBrowser(name, ({ page }) =>
-    withProxy(async ({ server, origin }) => {
+    withSignIn(async ({ server, origin }) => {
       const ui = new Console(page, { origin });
       const signIn = async (user) => {
         await page.goto('about:blank');
@@ -46,6 +46,8 @@ testBehindProxy('sign-in: a limited user can use every page in the menu', async 
   await ui.confirm(/^Retry/);
   assert.equal(await server.status('invoice-1'), 'queued');
   await ui.findRun('payout-1');
+  await ui.visit('events');
+  await ui.shows('No events that you may read');
   await ui.visit('audit');
   await ui.heading('No access');
   await ui.visit('');
@@ -101,7 +103,7 @@ testBehindProxy('sign-in: no group, headers from the browser, and an ended sessi
     (await page.request.post(`${origin}/v1/runs`, { headers: { Origin }, data: { task: 'billing.a' } })).status();
   assert.deepEqual([await submit(origin), await submit('null')], [200, 403]);
 
-  await page.context().clearCookies();
+  await page.request.get(`${origin}/oauth2/sign_out`, { maxRedirects: 0 });
   await page.evaluate(() => void (location.hash = '/workers'));
   await ui.shows('Your session has expired');
   assert.equal(await page.getByLabel('API token').count(), 0);

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, request as forward } from 'node:http';
 import { Console, test, testChangingBrowser, until } from '../harness.mjs';
-import { approvedBy, fail, log } from '../server.mjs';
+import { approvedBy, ask, fail, log, suspend } from '../server.mjs';
 
 testChangingBrowser(
   'a login holds for all tabs, until it expires or any tab logs out',
@@ -24,9 +24,51 @@ testChangingBrowser(
 
     await page.clock.setFixedTime(Date.now() + 12 * 3_600_000 + 60_000);
     await page.reload();
-    await page.getByLabel('API token').waitFor();
+    await ui.shows('Your session has expired after 12 hours.');
   },
 );
+
+testChangingBrowser(
+  'an answer cannot be cancelled while it is sent, and a logout forgets its name',
+  async (context) => {
+    const { ui, page, server } = context;
+    for (const key of ['shift-1', 'shift-2']) await server.work('shift', { key }, ask('Swap?'), suspend());
+    const held = Promise.withResolvers();
+    await page.route('**/approve', held.resolve, { times: 1 });
+    await ui.open('runs/shift-1');
+    await ui.press(/^Approve/);
+    await ui.fill('Your name', 'Ann');
+    await ui.submit('Approve');
+    const request = await held.promise;
+    await page.keyboard.press('Escape');
+    assert.ok(await ui.button('Cancel', ui.dialog).isDisabled());
+    await request.continue();
+    await ui.shows('Approved shift-1');
+
+    await ui.press('Log out');
+    assert.equal(await page.getByRole('alert').count(), 0);
+    await ui.logIn('operator');
+    await ui.heading('shift-1');
+    assert.equal(await page.getByText('Approved shift-1').count(), 0);
+    await ui.visit('runs/shift-2');
+    await ui.press(/^Approve/);
+    assert.equal(await ui.dialog.getByLabel('Your name').inputValue(), '');
+  },
+);
+
+test('a frozen server is announced, and a click reports that it got no response', async ({ ui, page, server }) => {
+  await server.submit('frozen');
+  await ui.open('queues');
+  server.child.kill('SIGSTOP');
+  try {
+    await ui.press('Pause frozen');
+    await ui.shows('Connection lost. Reconnecting…');
+    await ui.shows('The server is unreachable. The action may have been applied.');
+  } finally {
+    server.child.kill('SIGCONT');
+  }
+  await page.getByText('Connection lost').waitFor({ state: 'detached' });
+});
 
 testChangingBrowser('each role is offered only what it may do', async ({ ui, server }) => {
   await server.call('set_limit', { limit: 'roles', running: 1 });
@@ -161,7 +203,7 @@ testChangingBrowser(
     await server.stop();
     await server.start({ FF_API_TOKEN_HASHES: `read:${createHash('sha256').update('c0ffee').digest('hex')}` });
     try {
-      await page.getByLabel('API token').waitFor();
+      await ui.shows('The server no longer accepts your token.');
       await page.goto('about:blank');
       await page.goto(`${server.origin}/#token=c0ffee&to=/runs/after`); // as an embedded server prints it
       await ui.heading('after');

@@ -94,7 +94,11 @@ test('a retry keeps a future start time', async ({ ui, server }) => {
   assert.equal(await server.status(id), 'scheduled');
 });
 
-test('a bulk retry skips expired runs, and runs that have completed since the preview', async ({ ui, page, server }) => {
+test('a bulk retry skips expired runs, and runs that have completed since the preview', async ({
+  ui,
+  page,
+  server,
+}) => {
   const { id } = await server.work('send-code', {}, fail('no'));
   await server.work('send-code', {}, fail('no'));
   const stale = await server.submit('send-code', { expires: '1ms' });

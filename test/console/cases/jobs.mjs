@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { Console, test, until } from '../harness.mjs';
 
 function job(name, run) {
-  test(`job: ${name}`, async (context) => {
+  test(name, async (context) => {
     const { ui, server } = context;
     await server.withSample();
     await ui.open('');
@@ -50,7 +50,7 @@ job('see the children of a run, failures first', async ({ ui, page }) => {
   assert.deepEqual(await functionsIn('In child run payout 7'), ['payout']);
   const timeline = ui.card('Timeline');
   await page.setViewportSize({ width: 1280, height: 860 });
-  assert.ok(await timeline.locator('.depth-0 .truncate').evaluate((label) => label.scrollWidth <= label.clientWidth));
+  assert.ok(await timeline.locator('.depth-0 .name').evaluate((label) => label.clientHeight < 30));
   await page.setViewportSize({ width: 1360, height: 860 });
   await ui.shows('1 failed, 49 completed', timeline);
   assert.deepEqual(

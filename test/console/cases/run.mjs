@@ -329,7 +329,7 @@ test('a run shows its cost, its unused steps and a sleep beyond all calendars', 
   const sleeper = await server.submit('sleeper');
   await server.call('await_step', { handle: await server.claimHandle('sleeper'), name: 'rest', wait_ms: 9e15 });
   await ui.open(`runs/${sleeper}?step=rest`);
-  await ui.shows(/^Sleeping\. Wakes in \d+ d/);
+  await ui.shows(/^Wakes\s*in \d+ d/, ui.card('Step rest'));
   await ui.page.getByLabel('Time format').selectOption('utc');
   await ui.shows(/^Created\s*\w+ \d+, \d\d:\d\d:\d\d$/);
   await ui.page.getByLabel('Time format').selectOption('relative');
@@ -397,6 +397,28 @@ test('a failed run and its failure handler link to each other', async ({ ui, ser
     return ui.button(/^Retry.* in booking\.after_failure/).count();
   });
   await server.request('worker/leave', { worker: 'bookings' });
+});
+
+test('the open page of a failed run follows the undo of its handler', async ({ ui, server }) => {
+  const tasks = [{ name: 'rental', after_failure: true }, { name: 'rental.after_failure' }];
+  await server.request('worker/register', { worker: 'rentals', protocol: 1, lease_ms: 3_600_000, tasks });
+  const { id } = await server.work('rental', {}, save('charge'), fail('no car'));
+  const handler = await server.claim('rental.after_failure');
+  await ui.open(`runs/${id}`);
+  await handler({ type: 'start_step', name: 'refund', undoes: ['charge'], after: 1 });
+  await ui.shows('undo started', ui.card('Timeline'));
+  await handler(save('refund'), complete());
+  await ui.shows('undone', ui.card('Timeline'));
+  await server.request('worker/leave', { worker: 'rentals' });
+});
+
+test("the details of a run's error and of a step's error keep every digit", async ({ ui, server }) => {
+  const error = { type: 'Declined', message: 'no', details: { account: JSON.rawJSON('9007199254740993123') } };
+  const { id } = await server.work('exact', {}, { ...failStep('charge'), error }, { ...fail('no'), error });
+  for (const view of ['view=run', 'step=charge']) {
+    await ui.open(`runs/${id}?${view}`);
+    assert.equal(await ui.value('Error details'), '{"account": 9007199254740993123}', view);
+  }
 });
 
 test("an agent's timeline names its calls and folds its bookkeeping", async ({ ui, server }) => {

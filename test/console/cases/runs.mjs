@@ -61,6 +61,7 @@ test('the filter box suggests values, and tabs count each status', async ({ ui, 
   const year = new Date((await server.run('photo-1')).created_at).getFullYear();
   const searches = [
     ['tag:"album=summer 1"', ['photo-1']],
+    ['tag:album="summer 1"', ['photo-1']],
     ['key:photo-2', ['photo-2']],
     ['error:DecodeError', ['photo-1']],
     ['task:thumbnail finished:1h', ['photo-1', 'photo-2']],
@@ -75,7 +76,7 @@ test('the filter box suggests values, and tabs count each status', async ({ ui, 
   await lists(ui, ['photo-1']);
   await ui.search((await server.run('photo-4')).id);
   await ui.heading('photo-4');
-  assert.equal(ui.searches, 9);
+  assert.equal(ui.searches, 10);
 });
 
 test('a sort covers all pages, is part of the link, and says when it reaches its limit', async ({
@@ -244,16 +245,16 @@ test('a bulk action skips a run that stops matching while the dialog is open', a
 });
 
 test('a bulk retry skips a run that fails again while the dialog is open', async ({ ui, page, server }) => {
-  for (const key of ['refund-1', 'refund-2']) await server.work('refund', { key }, fail('declined'));
-  await ui.open('runs?task=refund');
+  for (const key of ['credit-1', 'credit-2']) await server.work('credit', { key }, fail('declined'));
+  await ui.open('runs?task=credit');
   await ui.click(page.getByLabel('Select all on this page'));
   await ui.press('Retry…');
   await ui.shows('Retry 2 runs?', ui.dialog);
-  await server.request('runs/refund-1/retry', {});
-  const again = await server.claim('refund');
+  await server.request('runs/credit-1/retry', {});
+  const again = await server.claim('credit');
   await again(fail('declined again'));
   await ui.confirm('Retry 2 runs');
-  assert.deepEqual([await server.status('refund-1'), await server.status('refund-2')], ['failed', 'queued']);
+  assert.deepEqual([await server.status('credit-1'), await server.status('credit-2')], ['failed', 'queued']);
 });
 
 testChangingBrowser('a large bulk action can be stopped and repeated, and ends', async ({ ui, page, server }) => {

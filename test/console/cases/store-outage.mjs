@@ -1,11 +1,9 @@
 // The console while its server is running and the database is down.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { createInterface } from 'node:readline';
 import { Console, testChangingBrowser } from '../harness.mjs';
-import { Server, stopProcess } from '../server.mjs';
+import { Server, startPostgres } from '../server.mjs';
 
 const MESSAGE = /the store is unavailable; check that the database is running/i;
 
@@ -27,8 +25,8 @@ async function startRelay(databasePort) {
 }
 
 testChangingBrowser('a store outage is explained on every page until it ends', async ({ page }) => {
-  const database = spawn(`${process.env.SOURCE_DIR}/test/servers/serve`, ['postgres']);
-  const url = new URL((await once(createInterface({ input: database.stdout }), 'line'))[0]);
+  await using stack = new AsyncDisposableStack();
+  const url = new URL(await startPostgres(stack));
   const relay = await startRelay(url.port);
   url.port = relay.port;
   const server = new Server(url.href, {});
@@ -37,7 +35,13 @@ testChangingBrowser('a store outage is explained on every page until it ends', a
     await server.submit('order', { key: 'order-7' });
     await ui.open('');
     await ui.link('order-7').waitFor();
+    await ui.visit('runs/order-7');
+    await ui.press('Cancel run…');
+    await ui.button('Cancel 1 run').waitFor();
     relay.cut();
+    await ui.submit('Cancel 1 run');
+    await ui.dialog.getByRole('alert').waitFor();
+    await ui.confirm('Go back');
     await ui.shows(MESSAGE);
     for (const path of ['runs/order-7', 'workers', '']) {
       await page.goto('about:blank');
@@ -48,9 +52,9 @@ testChangingBrowser('a store outage is explained on every page until it ends', a
     relay.restore();
     await ui.link('order-7').waitFor();
     await page.getByText(MESSAGE).waitFor({ state: 'detached' });
+    assert.equal(await server.status('order-7'), 'queued');
   } finally {
     await server.stop('SIGKILL');
     relay.cut();
-    await stopProcess(database, 'SIGTERM');
   }
 });

@@ -1,5 +1,5 @@
 // Published events, and the loops that their causes form.
-import { get, request } from '../../api/http';
+import { get, getText } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
 import { now } from '../../lib/clock';
 import { HOUR } from '../../lib/format';
@@ -45,8 +45,7 @@ export const listEvents = (parameters: Record<string, string>, abort: AbortSigna
   get<{ events: PublishedEvent[]; next?: string }>(`v1/published?${queryOf(parameters)}`, abort);
 
 export async function loadEvent(id: string, parameters: Record<string, string>, signal: AbortSignal) {
-  const response = await request(`v1/published/${encodeURIComponent(id)}?${queryOf(parameters)}`, { signal });
-  const text = await response.text();
+  const text = await getText(`v1/published/${encodeURIComponent(id)}?${queryOf(parameters)}`, signal);
   return { ...(JSON.parse(text) as EventDetails), valueText: rawFields(text).get('value') };
 }
 
@@ -68,16 +67,24 @@ export function describeLoop(event: EventDetails): string {
   return [...tasks, event.chain.some(({ name }) => name === event.name) ? tasks[0] : '…'].join(' → ');
 }
 
-async function findLoops(abort: AbortSignal): Promise<EventDetails[]> {
-  const { events } = await listEvents({ limit: String(EVENTS_EXAMINED) }, abort);
-  const loops: EventDetails[] = [];
-  for (const { id, name, loop, published_at } of events) {
-    const isKnown = loops.flatMap(lastRound).some((one) => one.name === name);
-    if (!loop || isKnown || published_at < now.peek() - HOUR) continue;
-    if (loops.push(await loadEvent(id, { limit: '1' }, abort)) === LOOPS_TRACED) break;
-  }
-  return loops;
+interface Loops {
+  /** The newest event of each recent loop. */
+  loops: EventDetails[];
+  /** Says what wasn't examined, if there may be more loops. */
+  caveat?: string;
 }
 
-/** The newest event of each recent loop. */
-export const useLoops = () => useQuery('loops', findLoops, REFRESH.seldom).data ?? [];
+async function findLoops(abort: AbortSignal): Promise<Loops> {
+  const { events, next } = await listEvents({ limit: String(EVENTS_EXAMINED) }, abort);
+  const recent = events.filter(({ published_at }) => published_at >= now.peek() - HOUR);
+  const loops: EventDetails[] = [];
+  for (const { id, name, loop } of recent) {
+    if (!loop || loops.flatMap(lastRound).some((one) => one.name === name)) continue;
+    if (loops.length === LOOPS_TRACED) return { loops, caveat: `There are more than ${LOOPS_TRACED} event loops.` };
+    loops.push(await loadEvent(id, { limit: '1' }, abort));
+  }
+  const isPartial = next && recent.length === events.length;
+  return { loops, caveat: isPartial ? `Only the newest ${EVENTS_EXAMINED} events were checked for loops.` : undefined };
+}
+
+export const useLoops = () => useQuery('loops', findLoops, REFRESH.seldom).data ?? { loops: [] };

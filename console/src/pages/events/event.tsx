@@ -23,7 +23,7 @@ const COLUMNS: Column<Receiver>[] = [
   {
     name: 'Task',
     cell: ({ task }) => (
-      <a class="truncate" href={link('tasks', task)}>
+      <a class="name" href={link('tasks', task)}>
         {task}
       </a>
     ),

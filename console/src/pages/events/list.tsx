@@ -1,5 +1,6 @@
 // The list of published events.
 import { REFRESH, useQuery } from '../../api/live';
+import { isUnlimited } from '../../api/session';
 import { link, navigate, route, runLink } from '../../lib/route';
 import { Empty, Loaded, Page, Pager } from '../../ui/layout';
 import { StatusBadge } from '../../ui/status';
@@ -20,18 +21,18 @@ const COLUMNS: Column<PublishedEvent>[] = [
   {
     name: 'Event',
     cell: ({ id, name }) => (
-      <a class="truncate" href={link('events', id)}>
+      <a class="name" href={link('events', id)}>
         {name}
       </a>
     ),
     class: 'title',
   },
   { name: 'Status', cell: (event) => <DeliveryBadge event={event} />, class: 'status' },
-  { name: 'Subject', cell: (event) => <div class="truncate">{subjectLink(event) || <None />}</div> },
+  { name: 'Subject', cell: (event) => <div class="name">{subjectLink(event) || <None />}</div> },
   {
     name: 'Published by',
     cell: (event) => (
-      <div class="truncate">
+      <div>
         {publisherLink(event) || <None />} {event.loop && <StatusBadge status="retrying" label="Loop" />}
       </div>
     ),
@@ -74,6 +75,10 @@ export function EventsPage() {
                 <EventTable label="Published events" events={events} />
               ) : name || subject || after ? (
                 <Empty>No matching events{next && ' on this page'}. Names and subjects must match exactly.</Empty>
+              ) : !isUnlimited() ? (
+                <Empty>
+                  No events that you may read. Your access is limited, and covers only the events that it names.
+                </Empty>
               ) : (
                 <Empty>
                   No events yet. To publish one: <code>ff publish user.created --subject user-7</code>

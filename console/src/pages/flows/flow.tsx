@@ -19,7 +19,7 @@ import { loadFlow, type Flow } from './list';
 
 const STEPS_LISTED = 200;
 const PATH_NAMES = 12;
-const NODE = { width: 150, height: 38, columnPitch: 195, rowPitch: 48 };
+const NODE = { width: 170, height: 38, columnPitch: 215, rowPitch: 48 };
 
 interface FlowData {
   flow: Flow;
@@ -57,6 +57,9 @@ async function loadFlowData(id: string, abort: AbortSignal): Promise<FlowData> {
   );
   return { flow, ...graph, approvals: approvals.flat() };
 }
+
+/** A node has room for two lines. Names that are alike mostly differ in their end. */
+const shorten = (name: string) => name.replace(/^(.{9}).{2,}(.{20})$/su, '$1…$2');
 
 function Graph({ members, edges }: FlowData) {
   const dependencies = dependenciesOf(members, edges);
@@ -99,7 +102,7 @@ function Graph({ members, edges }: FlowData) {
               title={`${nameOf(member)}: ${statusLabel(statusOf(member))}`}
             >
               <StatusIcon status={statusOf(member)} />
-              <span class="truncate">{nameOf(member)}</span>
+              <span class="clamp">{shorten(nameOf(member))}</span>
             </a>
           ))}
         </div>
@@ -121,7 +124,7 @@ function Steps({ flow, members, approvals }: FlowData) {
     {
       name: 'Step',
       cell: (member) => (
-        <a class="truncate" href={runLink(member.execution_id)}>
+        <a class="name" href={runLink(member.execution_id)}>
           {nameOf(member)}
         </a>
       ),

@@ -34,7 +34,7 @@ const COLUMNS: Column<Flow>[] = [
   {
     name: 'Flow',
     cell: (flow) => (
-      <a class="truncate" href={link('flows', flow.flow_id)}>
+      <a class="name" href={link('flows', flow.flow_id)}>
         {flow.flow_kind || flow.flow_id}
       </a>
     ),

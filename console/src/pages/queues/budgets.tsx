@@ -1,13 +1,16 @@
 // Budgets and quotas. Most deployments have none, so their cards appear only if they do.
 import { call } from '../../api/http';
-import { REFRESH, useQuery } from '../../api/live';
+import { REFRESH } from '../../api/live';
 import { count, duration } from '../../lib/format';
 import { Dialog, DialogButton, Field, parseWholeNumber } from '../../ui/actions';
 import { Card, Loaded } from '../../ui/layout';
+import { usePages } from '../../ui/paging';
 import { StatusBadge } from '../../ui/status';
 import { Table, type Column } from '../../ui/table';
 import { RelativeTime, Time } from '../../ui/time';
 import { Meter } from './limits';
+
+const PAGE_SIZE = 1000;
 
 interface Budget {
   budget_id: string;
@@ -31,7 +34,7 @@ interface Quota {
 
 const budgetName = (budget: Budget) =>
   [budget.scope_type, budget.scope_id].filter(Boolean).join(' ') || budget.budget_id;
-const Capacity = ({ full }: { full: unknown }) =>
+const Capacity = ({ full }: { full: boolean }) =>
   full ? <StatusBadge status="throttled" label="Full" /> : <StatusBadge status="ok" label="Available" />;
 
 function EditBudgetDialog({ budget }: { budget: Budget }) {
@@ -69,7 +72,7 @@ const BUDGET_COLUMNS: Column<Budget>[] = [
   {
     name: 'Budget',
     cell: (budget) => (
-      <div class="truncate" title={budget.budget_id}>
+      <div class="name" title={budget.budget_id}>
         {budgetName(budget)}
       </div>
     ),
@@ -105,13 +108,15 @@ const BUDGET_COLUMNS: Column<Budget>[] = [
   },
 ];
 
+async function loadBudgets(cursor: string | undefined, abort: AbortSignal) {
+  type Page = { budgets: Budget[]; next_cursor?: string };
+  const { budgets, next_cursor } = await call<Page>('list_budgets', { limit: PAGE_SIZE, cursor }, abort);
+  return { budgets: budgets.sort((a, b) => Number(b.exhausted) - Number(a.exhausted)), next: next_cursor };
+}
+
 export function Budgets() {
-  const query = useQuery(
-    'budgets',
-    (abort) => call<{ budgets: Budget[] }>('list_budgets', { limit: 1000 }, abort),
-    REFRESH.seldom,
-  );
-  if (!query.data?.budgets.length && !query.error) return null;
+  const query = usePages('budgets', loadBudgets, REFRESH.seldom);
+  if (!query.data?.budgets.length && !query.error && !query.isLaterPage) return null;
   return (
     <Card title="Budgets">
       <Loaded query={query}>
@@ -119,17 +124,19 @@ export function Budgets() {
           <Table label="Budgets" rows={budgets} columns={BUDGET_COLUMNS} rowKey={(budget) => budget.budget_id} />
         )}
       </Loaded>
+      {query.pager}
     </Card>
   );
 }
+
+const isFull = ({ room_at, active_concurrency: running, active_concurrency_cap: cap }: Quota) =>
+  Boolean(room_at || (cap && running >= cap));
 
 const QUOTA_COLUMNS: Column<Quota>[] = [
   { name: 'Quota', cell: (quota) => <div class="id truncate">{quota.quota_policy_id}</div>, class: 'title' },
   {
     name: 'Status',
-    cell: ({ room_at, active_concurrency: running, active_concurrency_cap: cap }) => (
-      <Capacity full={room_at || (cap && running >= cap)} />
-    ),
+    cell: (quota) => <Capacity full={isFull(quota)} />,
     class: 'status',
   },
   {
@@ -152,25 +159,31 @@ const QUOTA_COLUMNS: Column<Quota>[] = [
   },
 ];
 
-async function loadQuotas(abort: AbortSignal): Promise<Quota[]> {
-  type Page = { quota_policies: Quota[]; full_windows: Pick<Quota, 'quota_policy_id' | 'room_at'>[] };
-  const { quota_policies, full_windows } = await call<Page>('list_quota_policies', { limit: 1000 }, abort);
-  return quota_policies.map((quota) => ({
+async function loadQuotas(cursor: string | undefined, abort: AbortSignal) {
+  type Page = {
+    quota_policies: Quota[];
+    full_windows: Pick<Quota, 'quota_policy_id' | 'room_at'>[];
+    next_cursor?: string;
+  };
+  const page = await call<Page>('list_quota_policies', { limit: PAGE_SIZE, cursor }, abort);
+  const quotas = page.quota_policies.map((quota) => ({
     ...quota,
-    ...full_windows.find((full) => full.quota_policy_id === quota.quota_policy_id),
+    ...page.full_windows.find((full) => full.quota_policy_id === quota.quota_policy_id),
   }));
+  return { quotas: quotas.sort((a, b) => Number(isFull(b)) - Number(isFull(a))), next: page.next_cursor };
 }
 
 export function Quotas() {
-  const query = useQuery('quotas', loadQuotas, REFRESH.seldom);
-  if (!query.data?.length && !query.error) return null;
+  const query = usePages('quotas', loadQuotas, REFRESH.seldom);
+  if (!query.data?.quotas.length && !query.error && !query.isLaterPage) return null;
   return (
     <Card title="Quotas">
       <Loaded query={query}>
-        {(quotas) => (
+        {({ quotas }) => (
           <Table label="Quotas" rows={quotas} columns={QUOTA_COLUMNS} rowKey={(quota) => quota.quota_policy_id} />
         )}
       </Loaded>
+      {query.pager}
     </Card>
   );
 }

@@ -219,7 +219,7 @@ function limitColumns(all: Limit[]): Column<Limit>[] {
     {
       name: 'Limit',
       cell: (limit) => (
-        <div class="truncate">
+        <div class="name">
           {limit.limit} {overridden(limit) && <span class="tag">override</span>}
         </div>
       ),

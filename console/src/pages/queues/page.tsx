@@ -1,6 +1,6 @@
 // Queues, and the limits, budgets and quotas that hold runs back.
 import { call } from '../../api/http';
-import { overview, REFRESH, useQuery } from '../../api/live';
+import { overview, REFRESH } from '../../api/live';
 import { setQueueState } from '../../api/runs';
 import { isUnlimited } from '../../api/session';
 import { duration } from '../../lib/format';
@@ -9,12 +9,15 @@ import { statusLabel, type Status } from '../../lib/status';
 import { ActionButton, Dialog, DialogButton } from '../../ui/actions';
 import { BACKLOG, isLowerBound } from '../../ui/backlog';
 import { Card, Empty, Loaded, Note, Page } from '../../ui/layout';
+import { usePages } from '../../ui/paging';
 import { StatusBadge } from '../../ui/status';
 import { CountLink, Table, type Column } from '../../ui/table';
 import { None } from '../../ui/time';
 import { Budgets, Quotas } from './budgets';
 import { Limits } from './limits';
 import { TimeToDrain, TrendChart } from './trend';
+
+const PAGE_SIZE = 1000;
 
 interface Queue {
   lane_id: string;
@@ -100,7 +103,7 @@ function queueColumns(): Column<Queue>[] {
     {
       name: 'Queue',
       cell: ({ lane_id: queue }) => (
-        <a class="truncate" href={runsLink({ queue })}>
+        <a class="name" href={runsLink({ queue })}>
           {queue}
         </a>
       ),
@@ -138,12 +141,13 @@ function queueColumns(): Column<Queue>[] {
   ];
 }
 
+async function loadQueues(cursor: string | undefined, abort: AbortSignal) {
+  const page = await call<{ lanes: Queue[]; next_cursor?: string }>('list_lanes', { limit: PAGE_SIZE, cursor }, abort);
+  return { lanes: page.lanes, next: page.next_cursor };
+}
+
 export function QueuesPage() {
-  const queues = useQuery(
-    'queues',
-    (abort) => call<{ lanes: Queue[] }>('list_lanes', { limit: 1000 }, abort),
-    REFRESH.seldom,
-  );
+  const queues = usePages('queues', loadQueues, REFRESH.seldom);
   const columns = queueColumns();
   return (
     <Page title="Queues & limits" command={['queues']}>
@@ -157,6 +161,7 @@ export function QueuesPage() {
             )
           }
         </Loaded>
+        {queues.pager}
         {isLowerBound([...BACKLOG, 'running', 'retrying']) && (
           <Note>A + marks a lower bound, because there are too many such runs to count.</Note>
         )}

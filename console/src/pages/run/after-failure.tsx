@@ -1,5 +1,4 @@
 // Links an unsuccessful run and the run of its `after_failure` handler, which the API lists as its child.
-import { REFRESH, useQuery } from '../../api/live';
 import { listRuns } from '../../api/runs';
 import type { Run, RunDetails } from '../../api/types';
 import { runName } from '../../lib/format';
@@ -15,14 +14,12 @@ export function handledRun({ task, ancestors }: RunDetails) {
   return parent && task === handlerOf(parent.task) ? parent : undefined;
 }
 
-async function findHandler({ id, task, status }: Run, abort: AbortSignal): Promise<Run[]> {
-  if (!task || !(isFailure(status) || status === 'cancelled')) return [];
-  return (await listRuns({ parent: id, task: handlerOf(task) }, 1, abort)).runs;
+export async function findHandler({ id, task, status }: Run, abort: AbortSignal): Promise<Run | undefined> {
+  if (!task || !(isFailure(status) || status === 'cancelled')) return undefined;
+  return (await listRuns({ parent: id, task: handlerOf(task) }, 1, abort)).runs[0];
 }
 
-export function useFailureHandlerLinks(run: RunDetails): Fact[] {
-  const { data } = useQuery(`${run.id} ${run.finished_at}`, (abort) => findHandler(run, abort), REFRESH.onAction);
-  const handler = data?.[0];
+export function failureHandlerLinks(run: RunDetails, handler: Run | undefined): Fact[] {
   const handled = handledRun(run);
   return [
     ['Failure handler', handler && <a href={runLink(handler.id)}>{runName(handler)}</a>],

@@ -1,14 +1,15 @@
 // Loads everything that the run page shows, and reloads it when the run changes.
 import { useRef } from 'preact/hooks';
-import { ApiError, call, get, request } from '../../api/http';
+import { ApiError, call, getText } from '../../api/http';
 import { REFRESH, usePolling, useQuery, type Query } from '../../api/live';
-import { describeRun, runPath } from '../../api/runs';
-import type { Attempt, Execution, RunDetails, RunEvent, Step } from '../../api/types';
+import { describeRun, parseWithError, runPath } from '../../api/runs';
+import type { Attempt, Execution, Run, RunDetails, RunEvent, Step } from '../../api/types';
 import { plainId } from '../../lib/format';
-import { rawFields } from '../../lib/json';
+import { rawFields, splitJson } from '../../lib/json';
 import { isFinished } from '../../lib/status';
+import { findHandler } from './after-failure';
 
-export const MAX_STEPS = 5000;
+const MAX_STEPS = 5000;
 export const MAX_EVENTS = 1000;
 /** A larger input is loaded once, instead of after every change. */
 const LARGE_INPUT = 256 * 1024;
@@ -36,24 +37,28 @@ export interface RunData {
   input: Payload;
   result: string | null | undefined;
   steps: Step[];
+  hasMoreSteps: boolean;
+  /** The run of the `after_failure` handler. */
+  handler: Run | undefined;
   attempts: Attempt[];
   events: RunEvent[];
   values: ExposedValue[];
   loadedAt: number;
 }
 
-export async function loadSteps(id: string, abort: AbortSignal): Promise<Step[]> {
+export async function loadSteps(id: string, abort: AbortSignal) {
   const steps: Step[] = [];
-  for (let more: boolean | undefined = true; more && steps.length < MAX_STEPS;) {
+  let hasMoreSteps = true;
+  while (hasMoreSteps && steps.length < MAX_STEPS) {
     const last = steps.at(-1);
     const query = new URLSearchParams({ results: 'false' });
     if (last) query.set('after', last.name);
     if (last?.key) query.set('after_key', last.key);
-    const page = await get<{ steps: Step[]; more?: boolean }>(`${runPath(id)}/steps?${query}`, abort);
-    steps.push(...page.steps);
-    more = page.more;
+    const page = rawFields(await getText(`${runPath(id)}/steps?${query}`, abort));
+    steps.push(...splitJson(page.get('steps')!).map(parseWithError<Step>));
+    hasMoreSteps = page.get('more') === 'true';
   }
-  return steps;
+  return { steps, hasMoreSteps };
 }
 
 function inputOf(fields: Map<string, string>): Payload {
@@ -79,13 +84,14 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
   const known = previous && (await describeRun(previous.run.id, abort));
   const knownInput = previous && reusableInput(previous, known);
   const path = runPath(previous?.run.id ?? plainId(subject)) + (knownInput ? '?input=false' : '');
-  const response = await request(path, { signal: abort }).catch((error: ApiError) => {
+  const body = await getText(path, abort).catch((error: ApiError) => {
     throw error.status === 404 ? notFound : error;
   });
-  const body = await response.text();
-  const run = JSON.parse(body) as RunDetails;
+  const run = parseWithError<RunDetails>(body);
   const fields = rawFields(body);
   const execution_id = run.id;
+  // Likewise, a handler that finishes during the other reads must still count as unfinished.
+  const handler = await findHandler(run, abort);
   const [execution, steps, attempts, events, exposed] = await Promise.all([
     known ?? describeRun(run.id, abort),
     loadSteps(run.id, abort),
@@ -97,7 +103,8 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
   return {
     run,
     execution,
-    steps,
+    ...steps,
+    handler,
     input: knownInput ?? inputOf(fields),
     result: fields.has('result_base64') ? null : fields.get('result'),
     attempts: attempts?.attempts ?? [],
@@ -105,6 +112,12 @@ async function loadRun(subject: string, previous: RunData | undefined, abort: Ab
     values: exposed?.values ?? [],
     loadedAt: performance.now(),
   };
+}
+
+/** A handler marks the run's steps as undone, which doesn't change the run's version. */
+async function hasHandlerChanged({ run, handler }: RunData, abort: AbortSignal) {
+  if (!handler || handler.status === 'completed') return false;
+  return !isFinished(handler.status) || (await findHandler(run, abort))?.finished_at !== handler.finished_at;
 }
 
 export function useRun(subject: string): Query<RunData> {
@@ -120,7 +133,8 @@ export function useRun(subject: string): Query<RunData> {
     if (!data) return;
     const isStale = finished !== (data.execution.lifecycle_phase === 'terminal');
     const isDue = !finished && performance.now() - data.loadedAt > WAIT_RELOAD_MS;
-    if (isStale || isDue || (await describeRun(data.run.id, abort))?.version !== data.execution.version) query.reload();
+    if (isStale || isDue || (await hasHandlerChanged(data, abort))) return query.reload();
+    if ((await describeRun(data.run.id, abort))?.version !== data.execution.version) query.reload();
   });
   return query;
 }

@@ -23,7 +23,7 @@ async function findParts(message: string, steps: Step[], abort: AbortSignal): Pr
     message = message.slice(0, message.indexOf(inner) + inner.length);
     parts.unshift({ title: `In ${step.child ? 'child run' : 'step'} ${stepName(step)}`, end: message.length });
     // The child may have been deleted already.
-    steps = step.child ? await loadSteps(step.child, abort).catch(() => []) : [];
+    steps = step.child ? (await loadSteps(step.child, abort).catch(() => ({ steps: [] }))).steps : [];
   }
   return parts;
 }

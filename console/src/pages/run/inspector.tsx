@@ -1,8 +1,8 @@
 // The panel beside the timeline, with the error, output, input, attempts and logs of the selected step or of the run.
 import type { ComponentChildren } from 'preact';
-import { call, decodeBase64, request } from '../../api/http';
+import { call, decodeBase64, getText } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
-import { runPath } from '../../api/runs';
+import { parseWithError, runPath } from '../../api/runs';
 import type { Failure, Step } from '../../api/types';
 import { describeSender } from '../../lib/actor';
 import { errorLine, stepName } from '../../lib/format';
@@ -17,7 +17,7 @@ import { ErrorDetails, Value } from '../../ui/value';
 import { ApprovalButtons } from '../approve';
 import type { RunData } from './data';
 import { TracedError } from './error';
-import { LogView, type LogLine } from './logs';
+import { LogView, type LoadedLogs } from './logs';
 import { RetryDialog } from './retry';
 import { StepTime, wasRetried } from './step-time';
 import { attemptStatus, endOf, stepStatus } from './timeline';
@@ -77,11 +77,10 @@ const Attempts = ({ attempts, ofRun }: { attempts: AttemptRow[]; ofRun?: boolean
 /** The earlier outcomes of a step, or without one the results of the run that reruns cleared. */
 async function loadAttempts(runId: string, step: Step | undefined, abort: AbortSignal) {
   const query = new URLSearchParams(step && { step: step.name, ...(step.key && { key: step.key }) });
-  const response = await request(`${runPath(runId)}/attempts?${query}`, { signal: abort });
-  const fields = rawFields(await response.text());
+  const fields = rawFields(await getText(`${runPath(runId)}/attempts?${query}`, abort));
   const attempts = splitJson(fields.get('attempts') ?? '[]').map((json): AttemptRow => {
     const raw = rawFields(json);
-    return { ...(JSON.parse(json) as AttemptRow), result: raw.has('result_base64') ? null : raw.get('result') };
+    return { ...parseWithError<AttemptRow>(json), result: raw.has('result_base64') ? null : raw.get('result') };
   });
   return { input: fields.get('input'), attempts };
 }
@@ -144,7 +143,7 @@ async function loadStep(runId: string, step: Step, abort: AbortSignal) {
 
 const DUE_LABELS: Record<string, string> = { sleep: 'Wakes', signal: 'Times out', step: 'Next attempt', child: 'Due' };
 
-export function StepInspector({ data, step, logs }: { data: RunData; step: Step; logs: LogLine[] }) {
+export function StepInspector({ data, step, logs }: { data: RunData; step: Step; logs: LoadedLogs }) {
   const { run } = data;
   const details = useQuery(
     `${step.status} ${step.attempts} ${step.finished_at}`,
@@ -152,7 +151,8 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
     REFRESH.onAction,
   );
   const { started_at = Infinity, finished_at } = step;
-  const ownLogs = logs.filter(({ at }) => at >= started_at && at <= (finished_at ?? Infinity) + LOG_DELAY_MS);
+  const lacksLogs = logs.isPartial && started_at <= (logs.lines[0]?.at ?? Infinity);
+  const ownLogs = logs.lines.filter(({ at }) => at >= started_at && at <= (finished_at ?? Infinity) + LOG_DELAY_MS);
   const approval = run.approvals?.find(({ name, key }) => name === step.name && key === step.key);
   const tools = (
     <>
@@ -235,9 +235,12 @@ export function StepInspector({ data, step, logs }: { data: RunData; step: Step;
             </>
           )}
         </Loaded>
-        {step.kind === 'step' && ownLogs.length > 0 && (
+        {step.kind === 'step' && (ownLogs.length > 0 || lacksLogs) && (
           <Part title="Logs during this step">
-            <LogView lines={ownLogs} label="Step logs" />
+            {lacksLogs && (
+              <p class="muted">Only the end of the run's log is loaded. Download the log for earlier lines.</p>
+            )}
+            {ownLogs.length > 0 && <LogView lines={ownLogs} label="Step logs" />}
           </Part>
         )}
       </div>

@@ -8,7 +8,7 @@ import { labelEncrypted } from '../../lib/encrypted';
 import { count, plural } from '../../lib/format';
 import { isFinished } from '../../lib/status';
 import { parseAnsi } from '../../lib/text';
-import { showToast } from '../../ui/actions';
+import { showError } from '../../ui/actions';
 import { Card, Empty, Note } from '../../ui/layout';
 import { formatTime } from '../../ui/time';
 import type { RunData } from './data';
@@ -19,7 +19,7 @@ const FRAMES_PER_REQUEST = 1000;
 const POLL_MS = 700;
 const ATTEMPTS_LOADED = 20;
 
-export interface LogLine {
+interface LogLine {
   number: number;
   at: number;
   attempt: number;
@@ -86,6 +86,8 @@ export function useLogs({ run, attempts }: RunData) {
   return { lines, lastAttempt, isPartial: firstAttempt > 0 || lines[0]?.number > 1 };
 }
 
+export type LoadedLogs = ReturnType<typeof useLogs>;
+
 /** Stays scrolled to the end as content arrives, unless the reader has scrolled up. */
 export function FollowingBox({ label, children }: { label: string; children: ComponentChildren }) {
   const box = useRef<HTMLDivElement>(null);
@@ -112,6 +114,7 @@ export const LogView = ({ lines, label }: { lines: LogLine[]; label: string }) =
           {parseAnsi(line.text.trimEnd().slice(0, 2 * MAX_LINE_LENGTH)).map((span) => (
             <span class={span.class}>{span.text}</span>
           ))}
+          {line.text.trimEnd().length > 2 * MAX_LINE_LENGTH && <i> (cut here; download the log for the whole line)</i>}
         </span>
       </div>
     ))}
@@ -129,10 +132,10 @@ async function downloadLogs(id: string, lastAttempt: number) {
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
 
-export function Logs({ run, lines, lastAttempt, isPartial }: { run: Run } & ReturnType<typeof useLogs>) {
+export function Logs({ run, lines, lastAttempt, isPartial }: { run: Run } & LoadedLogs) {
   const [search, setSearch] = useState('');
   const matches = lines.filter((line) => line.text.toLowerCase().includes(search.toLowerCase()));
-  const download = () => downloadLogs(run.id, lastAttempt).catch((error: Error) => showToast(error.message, true));
+  const download = () => downloadLogs(run.id, lastAttempt).catch(showError);
   const tools = (
     <>
       {run.status === 'running' && <LiveBadge />}

@@ -106,21 +106,21 @@ function RunView({ data }: { data: RunData }) {
       <Warnings warnings={data.run.warnings} own={data.run.id} />
       {wanted && !step && (
         <Alert>
-          This run has no step “{stepName({ name: wanted, key: query.get('key') ?? '' })}”. Select a step in the
-          timeline.
+          {data.hasMoreSteps ? 'The loaded steps include' : 'This run has'} no step “
+          {stepName({ name: wanted, key: query.get('key') ?? '' })}”. Select a step in the timeline.
         </Alert>
       )}
       <div class="run-layout">
         <Timeline data={data} selected={step} />
         {step ? (
-          <StepInspector key={`${step.name}\n${step.key}`} data={data} step={step} logs={logs.lines} />
+          <StepInspector key={`${step.name}\n${step.key}`} data={data} step={step} logs={logs} />
         ) : (
           <RunInspector data={data} />
         )}
         <div class="run-output">
           <ExposedValues values={data.values} />
           <Stream run={data.run} />
-          {logs.lines.length > 0 && <Logs run={data.run} {...logs} />}
+          {(logs.lines.length > 0 || logs.isPartial) && <Logs run={data.run} {...logs} />}
           <History data={data} />
         </div>
       </div>

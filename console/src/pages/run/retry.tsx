@@ -38,7 +38,8 @@ function ChildLinks({ runs }: { runs: PlannedRun[] }) {
   const parents = [...new Set(named.flatMap(({ key, parent }) => (!key && parent ? [parent] : [])))];
   const steps = useQuery(
     parents.join(),
-    async (abort) => (await Promise.all(parents.map((parent) => loadSteps(parent, abort)))).flat(),
+    async (abort) =>
+      (await Promise.all(parents.map((parent) => loadSteps(parent, abort)))).flatMap(({ steps }) => steps),
     REFRESH.onAction,
   );
   const nameOf = ({ id, key }: PlannedRun) => {
@@ -137,6 +138,9 @@ export function PlanSummary({ plans }: { plans: RetryPlan[] }) {
       )}
       {repeated.some((step) => step.status === 'interrupted') && (
         <p class="warning">Interrupted steps will run again. Their side effects may already have happened.</p>
+      )}
+      {isTruncated && (
+        <p class="warning">There are too many child runs to list, so more steps than these may run again.</p>
       )}
       {warnings}
       {blocked && (

@@ -17,7 +17,7 @@ import { formatTime, RelativeTime, Time } from '../../ui/time';
 import { ApprovalButtons, approversOf, awaitsFlowApproval, FLOW_QUESTION } from '../approve';
 import { EditLimitDialog } from '../queues/limits';
 import { attemptLabel } from '../runs/table';
-import { useFailureHandlerLinks } from './after-failure';
+import { failureHandlerLinks } from './after-failure';
 import type { Payload, RunData } from './data';
 import { StartButtons } from './edit';
 import { describeRunning, describeTimeSpent, timeSpent } from './time-spent';
@@ -109,7 +109,7 @@ function Sentence({ data }: { data: RunData }) {
       </>
     );
   if (displayStatus(run) === 'awaiting_dependencies') return <>Waiting for earlier steps of its flow</>;
-  if (run.status === 'awaiting_children' && children.length)
+  if (run.status === 'awaiting_children' && children.length && !data.hasMoreSteps)
     return <>Waiting for child runs: {summarizeCounts(countByStatus(children))}</>;
   return <>{capitalize(rewordSentence(reasonLine(run.why ?? run.reason ?? run.status)))}</>;
 }
@@ -175,7 +175,7 @@ export function Summary({ data }: { data: RunData }) {
     ['Task', run.task && <a href={link('tasks', run.task)}>{taskName(run)}</a>],
     ['Queue', run.queue && run.queue !== run.task && <a href={runsLink({ queue: run.queue })}>{run.queue}</a>],
     ['Dismissed', run.dismissed && (run.dismiss_reason || capitalize(DISMISSALS[run.dismissed] ?? run.dismissed))],
-    ...useFailureHandlerLinks(run),
+    ...failureHandlerLinks(run, data.handler),
     ['Subject', run.subject && <a href={link('events', '', { subject: run.subject })}>{run.subject}</a>],
     ['Last event', run.event && <a href={link('events', run.event)}>View event</a>],
     ['Created', <Time at={run.created_at} />],

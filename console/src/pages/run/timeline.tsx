@@ -9,7 +9,7 @@ import { runLink } from '../../lib/route';
 import { appearanceOf, displayStatus, isFailure, summarizeCounts, urgency } from '../../lib/status';
 import { Card, Note } from '../../ui/layout';
 import { StatusIcon } from '../../ui/status';
-import { MAX_STEPS, type RunData } from './data';
+import { type RunData } from './data';
 import { StepTime, wasRetried } from './step-time';
 import { countByStatus } from './summary';
 import { timeScale, type Span } from './time-scale';
@@ -98,7 +98,7 @@ function Row({ scale, span, status, name, note, title, href, selected, waits, de
       <Element class={`row depth-${depth}`} href={href} title={title} aria-current={selected || undefined}>
         <span class="label">
           <StatusIcon status={status} />
-          <span class="truncate">
+          <span class="name">
             {name} {note && <small>{note}</small>}
           </span>
         </span>
@@ -255,7 +255,7 @@ export function Timeline({ data, selected }: { data: RunData; selected: Step | u
           </li>
         )}
       </ol>
-      {steps.length >= MAX_STEPS && (
+      {data.hasMoreSteps && (
         <Note>
           Showing the first {count(steps.length)} steps by name. To list all steps, run <code>ff steps {run.id}</code>.
         </Note>

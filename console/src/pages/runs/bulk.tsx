@@ -352,7 +352,7 @@ function BatchPreview({ batch }: { batch: Batch }) {
           {runs.slice(0, RUNS_LISTED).map((run) => (
             <li key={run.id}>
               <StatusIcon status={displayStatus(run)} />
-              <b class="truncate">{runName(run)}</b>
+              <b class="name">{runName(run)}</b>
               <span class="truncate muted">
                 {run.error ? errorLine(run.cause ?? run.error) : run.key ? run.task : run.id}
               </span>
@@ -407,6 +407,7 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
       title={`${title}?`}
       confirm={title}
       dismiss={progress !== undefined ? 'Stop' : isCancel ? 'Go back' : undefined}
+      stoppable={Boolean(batch?.large) || batch?.runs.length !== 1}
       danger={isCancel}
       disabled={!hasRuns}
       onSubmit={apply}

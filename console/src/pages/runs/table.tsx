@@ -2,13 +2,13 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { useQuery } from '../../api/live';
-import { countRuns, listRuns } from '../../api/runs';
+import { countRuns, listRuns, type RunPage } from '../../api/runs';
 import type { Run, Step } from '../../api/types';
 import { errorLine, firstLine, reasonLine, runName, stepName, taskName } from '../../lib/format';
 import { runLink, runsLink } from '../../lib/route';
 import { displayStatus, isFinished, STATUSES, summarizeCounts, urgency } from '../../lib/status';
 import { Icon } from '../../ui/icon';
-import { Loaded } from '../../ui/layout';
+import { Empty, Loaded, Note } from '../../ui/layout';
 import { RunId } from '../../ui/run-id';
 import { StatusBadge, StatusIcon } from '../../ui/status';
 import { Table, type Column, type SortState } from '../../ui/table';
@@ -88,7 +88,7 @@ function Children({ parent }: { parent: string }) {
   const children = useQuery(parent, async (abort) => {
     const loaded = await loadChildren(parent, abort);
     const unnamed = loaded.runs.filter(({ id, key }) => !key && !stepOf.has(id));
-    const steps = unnamed.length ? await loadSteps(parent, abort) : [];
+    const steps = unnamed.length ? (await loadSteps(parent, abort)).steps : [];
     for (const { id } of unnamed) stepOf.set(id, undefined); // so that a child without a step is looked up only once
     for (const step of steps) stepOf.set(step.child, step);
     return loaded;
@@ -102,7 +102,7 @@ function Children({ parent }: { parent: string }) {
             <li key={run.id}>
               <StatusIcon status={displayStatus(run)} />
               <a href={runLink(run.id)}>{nameOf(run)}</a>
-              {stepOf.get(run.id)?.name !== run.task && <span class="truncate name">{taskName(run)}</span>}
+              {stepOf.get(run.id)?.name !== run.task && <span class="name">{taskName(run)}</span>}
               <span class="truncate muted">
                 <RunSummary run={run} />
               </span>
@@ -158,7 +158,7 @@ export function RunTable(props: RunTableProps) {
     setUnfolded(unfolded.includes(id) ? unfolded.filter((other) => other !== id) : [...unfolded, id]);
   const nameCell = (run: Run) => (
     <div class="run-name">
-      <a class="truncate" href={runLink(run.id)} title={run.key}>
+      <a class={(run.key ?? run.tags?.['flow.step']) ? 'name' : 'truncate'} href={runLink(run.id)}>
         {run.key ?? run.tags?.['flow.step'] ?? <RunId id={run.id} />}
       </a>
       {run.child_count ? (
@@ -194,7 +194,7 @@ export function RunTable(props: RunTableProps) {
     },
     {
       ...RUN_SORTS.task,
-      cell: (run) => <div class="truncate name">{run.tags?.['flow.step'] ? 'Flow step' : run.task}</div>,
+      cell: (run) => <div class="name">{run.tags?.['flow.step'] ? 'Flow step' : run.task}</div>,
     },
     {
       name: 'Details',
@@ -230,5 +230,21 @@ export function RunTable(props: RunTableProps) {
       after={childRow}
       sorting={props.sorting}
     />
+  );
+}
+
+/** The first page of the list at `href`. A page can be empty although older runs match. */
+export function FirstRuns({ page: { runs, next }, href, empty }: { page: RunPage; href: string; empty: string }) {
+  if (!runs.length && !next) return <Empty>{empty}</Empty>;
+  return (
+    <>
+      {runs.length > 0 && <RunTable runs={runs} />}
+      {next && (
+        <Note>
+          {runs.length ? `Showing the newest ${runs.length}.` : 'None of the newest runs match.'}{' '}
+          <a href={href}>Show older runs too</a>
+        </Note>
+      )}
+    </>
   );
 }

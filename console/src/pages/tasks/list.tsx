@@ -15,7 +15,6 @@ import { TaskButtons, TaskStatus, workerCount } from './controls';
 
 /** Runs that could be running now, or will be once their backoff ends. */
 const BACKLOG: Status[] = ['queued', 'retrying', 'throttled', 'paused'];
-const ROWS_SHOWN = 200;
 
 interface Row {
   name: string;
@@ -60,7 +59,7 @@ const COLUMNS: Column<Row>[] = [
     name: 'Task',
     sortBy: ({ name }) => taskLabel(name),
     cell: ({ name }) => (
-      <a class="truncate" href={link('tasks', name)}>
+      <a class="name" href={link('tasks', name)}>
         {taskLabel(name)}
       </a>
     ),
@@ -136,12 +135,7 @@ export function TasksPage() {
       );
     return (
       <>
-        <Table label="Tasks" rows={rows} limit={ROWS_SHOWN} columns={COLUMNS} rowKey={(row) => row.name} />
-        {rows.length > ROWS_SHOWN && (
-          <Note>
-            Showing {ROWS_SHOWN} of {count(rows.length)} tasks. Use the filter to find the others.
-          </Note>
-        )}
+        <Table label="Tasks" rows={rows} columns={COLUMNS} rowKey={(row) => row.name} />
         {isLowerBound(BACKLOG) && <Note>A + marks a lower bound, because there are too many such runs to count.</Note>}
       </>
     );

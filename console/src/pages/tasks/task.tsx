@@ -6,7 +6,7 @@ import { duration, isFlowTask, plural, taskLabel } from '../../lib/format';
 import { link, route, runsLink } from '../../lib/route';
 import { Card, Empty, Facts, Loaded, Page, type Fact } from '../../ui/layout';
 import { currentPeriod, DurationHistogram, PeriodTabs, StatTiles, ThroughputChart, useStats } from '../../ui/stats';
-import { RunTable } from '../runs/table';
+import { FirstRuns } from '../runs/table';
 import { TaskButtons, TaskStatus, workerCount } from './controls';
 
 const RECENT_RUNS = 10;
@@ -83,7 +83,7 @@ export function TaskPage() {
       </div>
       <Card title="Recent runs" tools={<a href={runsLink({ task: name })}>All runs</a>}>
         <Loaded query={recent}>
-          {({ runs }) => (runs.length ? <RunTable runs={runs} /> : <Empty>No runs yet.</Empty>)}
+          {(page) => <FirstRuns page={page} href={runsLink({ task: name })} empty="No runs yet." />}
         </Loaded>
       </Card>
     </Page>
