@@ -77,10 +77,12 @@ FF_OPERATION(update_budget_limits, .summary = "Changes the limits of a budget", 
              .outcomes = "updated", .route = "budget");
 
 /* Sets all usage to 0, ends exhaustion, begins a new epoch of ledgers (BU-60 … BU-65). outcome
- * reset. next_reset_at: ms, 0 = never by itself. Errors: budget_not_found. */
+ * reset. next_reset_at: ms, 0 = never by itself. Errors: budget_not_found; state_changed. */
 struct ff_reset_budget_args {
   uint32_t size;
   struct ff_str budget_id;
+  bool has_reset_count FF_OMIT_EMPTY;
+  uint64_t reset_count FF_OMIT_EMPTY; /* as the caller saw it; the call fails if the budget has been reset since */
 };
 struct ff_reset_budget_result {
   struct ff_memory *memory;

@@ -67,7 +67,7 @@ FF_API FF_MUST_USE enum ff_rc ff_calendar_next(struct ff_str expression, struct 
  * - cancel: cancels the previous run and starts the new run.
  *
  * Each run is delayed by up to jitter_ms. The delay is derived from the schedule and the time. Jitter is reduced to
- * less than the shortest gap between two times, and get_schedule returns the value in effect.
+ * less than the shortest gap between two times, and get_schedule returns both values.
  *
  * Only the times from start_at to end_at fire, including both. After its last time, a schedule stays
  * listed, and its next_at is 0.
@@ -102,12 +102,41 @@ struct ff_put_schedule_args {
 struct ff_put_schedule_result {
   struct ff_memory *memory;
   uint8_t outcome;
-  int64_t next_at; /* next time, without jitter; 0 = no more times */
+  int64_t next_at; /* when the next run starts, including its jitter; 0 = no more times */
 };
 FF_OPERATION(put_schedule, .summary = "Creates or replaces a schedule", .class = "write",
              .runs_in = "engine", .scopes = "submit", .audit = "always",
              .required = "name expression", .outcomes = "created updated already_set",
              .route = "schedule_definition");
+
+/*
+ * Changes the given fields of a schedule, and keeps all others, even if another caller changes them concurrently. The
+ * fields mean the same as in put_schedule. An empty zone is UTC, and a start_at or end_at of 0 removes that bound.
+ *
+ * Outcomes: updated; already_set.
+ *
+ * Errors: schedule_not_found, and those of put_schedule.
+ */
+struct ff_edit_schedule_args {
+  uint32_t size;
+  struct ff_str namespace_, name;
+  struct ff_str expression, zone;
+  bool has_start_at;
+  int64_t start_at;
+  bool has_end_at;
+  int64_t end_at;
+  bool has_jitter_ms;
+  uint64_t jitter_ms;
+  struct ff_str missed, overlap;
+};
+struct ff_edit_schedule_result {
+  struct ff_memory *memory;
+  uint8_t outcome;
+  int64_t next_at; /* as in put_schedule */
+};
+FF_OPERATION(edit_schedule, .summary = "Changes some fields of a schedule", .class = "composite",
+             .runs_in = "engine", .scopes = "submit", .audit = "always", .required = "name",
+             .outcomes = "updated already_set", .route = "schedule_definition");
 
 struct ff_schedule {
   struct ff_str namespace_, name, expression, zone, lane_id, execution_kind;
@@ -121,7 +150,7 @@ struct ff_schedule {
   uint64_t jitter_ms;
   struct ff_str source;
   int64_t created_at, updated_at;
-  int64_t next_at;   /* the next time that matches the expression */
+  int64_t next_at;   /* when the next run starts, including its jitter */
   int64_t paused_at; /* 0 = not paused */
   struct ff_str note;
   struct ff_id execution_id; /* the latest run that later runs wait for */
@@ -158,6 +187,8 @@ struct ff_get_schedule_result {
   struct ff_strs extra_limits FF_OMIT_EMPTY;
   bool dynamic FF_OMIT_EMPTY;
   int64_t start_at FF_OMIT_EMPTY, end_at FF_OMIT_EMPTY; /* 0 = no bound */
+  uint64_t requested_jitter_ms FF_OMIT_EMPTY;           /* 0 unless schedule.jitter_ms was reduced from it */
+  uint64_t revision FF_OMIT_EMPTY;                      /* increases with each change of the definition */
 };
 FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurrences",
              .class = "read", .scopes = "read", .required = "name", .route = "schedule");
@@ -225,7 +256,8 @@ FF_OPERATION(resume_schedule, .summary = "Resumes a schedule and optionally catc
              .outcomes = "resumed already_satisfied", .route = "schedule");
 
 /*
- * Starts a run immediately, even if the schedule is paused or has a run in progress.
+ * Starts a run immediately, even if the schedule is paused or has a run in progress. A call that repeats a `request_id`
+ * returns the same run and starts nothing, for as long as that run is stored.
  *
  * Outcome: created.
  *
@@ -234,11 +266,13 @@ FF_OPERATION(resume_schedule, .summary = "Resumes a schedule and optionally catc
 struct ff_run_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
+  struct ff_str request_id; /* a new version 7 UUID for each intended run */
 };
 struct ff_run_schedule_result {
   struct ff_memory *memory;
   uint8_t outcome;
   struct ff_id execution_id;
+  bool duplicate FF_OMIT_EMPTY; /* an earlier call with this request_id started the run */
 };
 FF_OPERATION(run_schedule, .summary = "Starts a run of a schedule immediately", .class = "write",
              .scopes = "submit", .audit = "always", .required = "name", .outcomes = "created",

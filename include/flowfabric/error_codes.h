@@ -100,6 +100,8 @@
   X(result_discarded, FF_CONFLICT, FF_CLASS_TERMINAL)                          \
   X(stream_diverged, FF_CONFLICT, FF_CLASS_TERMINAL)                           \
   X(event_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)                          \
-  X(forbidden, FF_VALIDATION, FF_CLASS_TERMINAL)
+  X(forbidden, FF_VALIDATION, FF_CLASS_TERMINAL)                               \
+  X(state_changed, FF_CONFLICT, FF_CLASS_TERMINAL)                             \
+  X(limit_not_found, FF_NOT_FOUND, FF_CLASS_TERMINAL)
 
 #endif

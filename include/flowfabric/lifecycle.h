@@ -448,6 +448,9 @@ struct ff_cancel_execution_args {
   struct ff_str execution_id, reason, source;
   struct ff_fence fence;
   bool ask;
+  /* The statuses that the caller saw or selected, separated by commas. If the run has another status and is not
+   * cancelled yet, the call fails with state_changed. */
+  struct ff_str expected_status;
 };
 struct ff_cancel_execution_result {
   struct ff_memory *memory;

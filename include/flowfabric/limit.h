@@ -30,8 +30,8 @@ extern "C" {
  * - `per`: up to 4 time windows, each with the maximum number of attempts that can start in it, such as `1m=500` or
  *  `1m=500,1d=100000`.
  *
- * To change some bounds atomically, name the others in `keep_bounds` and leave their fields unset. The limit must be
- * defined, either by its own name or by `name:*`, and at least one bound must remain.
+ * The bounds in `keep_bounds` keep their values if you leave their fields unset. The limit must then be defined, and at
+ * least one bound must remain. To apply a person's edit, use edit_limit, which can tell 0 from an absent bound.
  *
  * Raising a limit takes effect immediately. Lowering a limit affects later claims and never interrupts a run.
  *
@@ -42,7 +42,7 @@ extern "C" {
 struct ff_set_limit_args {
   uint32_t size;
   struct ff_str limit;    /* `openai`, `tenant`, `tenant:acme` or `tenant:*` */
-  uint32_t running, open; /* 0 = unlimited */
+  uint32_t running, open; /* 0 = not set */
   struct ff_str per;
   struct ff_strs keep_bounds FF_OMIT_EMPTY; /* any of `running`, `open` and `per` */
 };
@@ -90,6 +90,34 @@ struct ff_limits {
   const struct ff_limit *items;
   size_t count;
 };
+
+/*
+ * Changes or removes some bounds of a defined limit, and keeps the others. A key that follows `name:*` gets a
+ * definition of its own. Removing the last bound deletes the definition, as delete_limit does.
+ *
+ * Outcomes: updated, deleted, already_satisfied.
+ *
+ * Errors: limit_not_found; invalid_input (also for a bound of 0).
+ */
+struct ff_edit_limit_args {
+  uint32_t size;
+  struct ff_str limit;
+  bool has_running;
+  uint32_t running;
+  bool has_open;
+  uint32_t open;
+  struct ff_str per;
+  struct ff_strs remove FF_OMIT_EMPTY; /* any of `running`, `open` and `per` */
+};
+struct ff_edit_limit_result {
+  struct ff_memory *memory;
+  uint8_t outcome;
+  struct ff_limit before FF_ALWAYS, after FF_ALWAYS; /* only the name and the bounds */
+};
+FF_OPERATION(edit_limit, .summary = "Changes or removes some bounds of a named limit",
+             .class = "write", .scopes = "admin", .audit = "always", .required = "limit",
+             .outcomes = "updated deleted already_satisfied", .route = "definition");
+
 /*
  * Lists limits, sorted by name. `limit` is the page size (0 = 100, at most 1,000). To fetch the next page, pass the
  * previous page's next_cursor as `cursor`.

@@ -151,12 +151,13 @@ FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep a
  *
  * Outcome: marked.
  *
- * Errors: execution_not_found; execution_not_eligible (the run is unfinished or has completed).
+ * Errors: execution_not_found; execution_not_eligible (the run is unfinished or has completed); state_changed.
  */
 struct ff_dismiss_run_args {
   uint32_t size;
   struct ff_str execution_id;
   struct ff_str reason;
+  int64_t completed_at FF_OMIT_EMPTY; /* as in replay_execution; the call fails if the run has finished again since */
 };
 struct ff_dismiss_run_result {
   struct ff_memory *memory;

@@ -193,10 +193,11 @@ FF_OPERATION(describe_lane, .summary = "Returns the state of a queue", .class = 
              .route = "custom");
 
 /* Whether a lane takes work and gives it to workers (LN-10 … LN-13). outcome: set (previous_state), already_set.
- * Errors: lane_not_found, invalid_input (unknown state word). */
+ * Errors: lane_not_found, invalid_input (unknown state word), state_changed. */
 struct ff_set_lane_state_args {
   uint32_t size;
   struct ff_str lane_id, state;
+  struct ff_str expected_state; /* as the caller saw it; the call fails unless the queue has this state or `state` */
 };
 struct ff_set_lane_state_result {
   struct ff_memory *memory;

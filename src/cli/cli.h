@@ -215,12 +215,10 @@ int cli_open_of(struct cli *cli, enum cli_access how, const char *id);
  * (find.c). */
 int cli_open_execution(struct cli *cli, enum cli_access how, const char **id);
 int cli_take_key(struct cli *cli, const char **id);
-/* Up to 20 runs whose ID starts with the text. */
-enum ff_rc cli_find_by_prefix(struct ff_engine *engine, const char *namespace_, const char *text,
-                              struct ff_query_executions_result *found);
 bool cli_is_id(const char *word);
-enum ff_rc cli_find(struct ff_engine *engine, const char *namespace_, const char *key,
-                    struct ff_find_executions_result *found, struct ff_error *error);
+/* Calls resolve_run. */
+enum ff_rc cli_resolve_run(struct ff_engine *engine, const char *namespace_, const char *name,
+                           bool exact, struct ff_id *id, struct ff_error *error);
 /* The same for a process that works: scanners run. options as ff_open's. */
 int cli_open_worker(struct cli *cli, const struct ff_open_options *options);
 /* The same with the word that programs of earlier versions may have to stop. */

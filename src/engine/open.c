@@ -11,6 +11,7 @@
 #include "engine/composite/commands.h"
 #include "engine/composite/composite.h"
 #include "engine/composite/discard.h"
+#include "engine/composite/edit_schedule.h"
 #include "engine/composite/erase.h"
 #include "engine/composite/retention.h"
 #include "engine/composite/signal_run.h"
@@ -45,6 +46,7 @@ static const struct composite composites[OP_CALL_COUNT] = {
     [OP_fail_many] = {.build = build_fail_many, .finish = finish_fail_many},
     [OP_deliver_signals] = {.build = build_deliver_signals, .finish = finish_deliver_signals},
     [OP_signal_run] = {.build = signal_run_build, .finish = signal_run_finish},
+    [OP_edit_schedule] = {.direct = edit_schedule_run},
     [OP_discard_runs] = {.direct = discard_runs_run},
     [OP_erase_run] = {.direct = erase_run_run},
     [OP_erase_subject] = {.direct = erase_subject_run},
@@ -70,6 +72,8 @@ static const struct composite composites[OP_CALL_COUNT] = {
     [OP_search] = {.direct = search_run, .hand_off = search_takes},
     [OP_find_executions] = {.has_missed = key_lookup_has_missed,
                             .catch_up = key_lookup_create_waiting_runs},
+    [OP_resolve_run] = {.has_missed = key_lookup_has_missed,
+                        .catch_up = key_lookup_create_waiting_runs},
     [OP_describe_execution] = {.has_missed = key_lookup_has_missed,
                                .catch_up = key_lookup_create_waiting_runs},
     [OP_describe_run] = {.has_missed = key_lookup_has_missed,

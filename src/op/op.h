@@ -685,6 +685,7 @@ struct store_schedule_args {
   const struct ff_put_schedule_args *put;
   int64_t next_at; /* the next time that it names, by the clock; 0 = none */
   int64_t shortest_gap_ms; /* between two of its times */
+  uint64_t edited_revision; /* of an edit, else 0; the outcome is noop if the schedule has changed since */
 };
 struct store_schedule_result {
   struct ff_put_schedule_result put;

@@ -94,7 +94,8 @@ void audit_log_begin_call(const struct connection *c, struct exchange *x, const 
   const struct server_options *options = &c->loop->server->options;
   enum op_id op = op_described_by(x->op);
   /* An embedded server's log file is never rotated, so it must not grow with every message. */
-  bool is_message = op == OP_send_signal || op == OP_signal_run || op == OP_send_request;
+  bool is_message = op == OP_send_signal || op == OP_signal_run || op == OP_send_request ||
+                    op == OP_answer_approval;
   if (is_message && options->is_private) return;
   /* Reads on other routes can take several calls, so audit_log_response logs them. */
   bool is_read = c->request.route == ROUTE_OPERATION && is_logged_read(c);

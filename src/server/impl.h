@@ -323,6 +323,8 @@ struct ff_str request_query(const struct connection *);
 void request_call(struct connection *, const void *args);
 /* Calls the internal form of the request's operation. Logs and metrics still name the request's. */
 void request_call_as(struct connection *, const struct ff_operation *, const void *args);
+/* The scopes that may answer the approval of a flow or a waitpoint. */
+unsigned waitpoint_approval_scopes(void);
 /* Checks the scopes and limits for a call, and responds if it is rejected. */
 bool request_admit(struct connection *, const void *args) MUST_USE;
 /* Judges a request by its head: true when it may go on, else it is answered. */

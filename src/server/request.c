@@ -118,8 +118,8 @@ static bool is_preflight(struct connection *c, const struct http_head *h) {
   const struct ff_strs *origins = o->cors_origins;
   const char *origin = c->request.origin, *methods = "GET,POST,PUT,PATCH,DELETE";
   struct ff_str asked = http_header(h, "access-control-request-headers", NULL);
-  struct ff_str headers = ff_text(
-      auth_is_on(o->auth) ? "content-type,authorization," PAGES_SEND : "content-type," PAGES_SEND);
+  struct ff_str headers = ff_text(auth_is_on(o->auth) ? "content-type,authorization," PAGES_SEND
+                                                      : "content-type," PAGES_SEND);
   char extra[600] = "";
   if (!origins || !origins->count || c->request.route == ROUTE_METRICS) return false;
   if (!text_equal_c(h->method, "OPTIONS") || !http_header(h, "origin", NULL).ptr) return false;
@@ -243,7 +243,7 @@ static bool judge_token(struct connection *c, const struct http_head *h) {
     return true;
   }
   if (r->route == ROUTE_HEALTH || r->route == ROUTE_READY) return true;
-  if (r->route == ROUTE_CONSOLE) return true; /* it asks for the token itself */
+  if (r->route == ROUTE_CONSOLE) return true;  /* it asks for the token itself */
   if (r->endpoint && r->by_token) return true; /* the engine verifies the run token */
   struct denial denial = identity_authenticate(c, h);
   r->by_token = denial.status == 401 && !http_header(h, "authorization", NULL).ptr && r->op &&
@@ -380,8 +380,23 @@ void request_call(struct connection *c, const void *args) {
   request_call_as(c, c->request.op, args);
 }
 
+unsigned waitpoint_approval_scopes(void) {
+  return access_of(&op_descriptions[OP_deliver_approval_signal]).asks;
+}
+
+/* Only the engine knows whether an answer goes to a step or to a waitpoint, which needs a wider scope. */
+static const void *restrict_answer(const struct connection *c, const void *args,
+                                   struct ff_answer_approval_args *copy) {
+  char text[80];
+  *copy = *(const struct ff_answer_approval_args *)args;
+  if (request_lacks(c, waitpoint_approval_scopes(), text, sizeof text)) copy->steps_only = true;
+  return copy;
+}
+
 void request_call_as(struct connection *c, const struct ff_operation *op, const void *args) {
   struct server *s = c->loop->server;
+  struct ff_answer_approval_args answer;
+  if (op_described_by(op) == OP_answer_approval) args = restrict_answer(c, args, &answer);
   struct ff_error e = {.retry_after_ms = -1};
   struct exchange *x = heap_zalloc(sizeof *x + op->result->size);
   x->loop = c->loop;

@@ -56,15 +56,19 @@ static void rename_field(struct ff_error *e) {
   static const char *const names[][2] = {{"run_token", "token"},
                                          {"execution_id", "run"},
                                          {"ttl_ms", "ttl"},
-                                         {"idempotency_key", "run"}};
+                                         {"execution_kind", "task"}};
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     if (strcmp(e->field, names[i][0]) == 0) snprintf(e->field, sizeof e->field, "%s", names[i][1]);
 }
 
 /* After an error that may pass, the stream just closes, and the client resumes it. */
 static void failed(struct connection *c, const struct ff_error *error) {
+  const struct stream_call *s = c->endpoint_state;
   struct ff_error e = *error;
   rename_field(&e);
+  /* A request with a token learns nothing about which keys exist. */
+  if (s->token.ptr && !s->run.text[0] && (e.rc == FF_NOT_FOUND || e.rc == FF_VALIDATION))
+    (void)error_field(&e, FF_CODE_invalid_token, "token", RUN_TOKEN_INVALID);
   if (e.code == FF_CODE_execution_not_found)
     (void)error_field(&e, e.code, "run", "run not found: no run has this ID or key");
   /* An EventSource cannot read the body of an error response. */
@@ -176,7 +180,7 @@ static enum read_outcome read_token_request(struct ff_str body, struct arena *ar
 
 static void begin(struct connection *c, struct ff_str body) {
   struct stream_call *s = endpoint_state_new(c, sizeof *s);
-  struct ff_find_executions_args find = FF_ARGS(find_executions);
+  struct ff_resolve_run_args find = FF_ARGS(resolve_run);
   struct ff_error e = {.retry_after_ms = -1};
   struct arena *arena = &c->loop->arena;
   struct exec_id id;
@@ -192,10 +196,11 @@ static void begin(struct connection *c, struct ff_str body) {
     c->stream = heap_zalloc(sizeof *c->stream);
     buffer_init(&c->stream->position);
   }
-  find.idempotency_key = route_param(c->request.path, text_of(c->target.ptr, c->request.path_len),
-                                     TEXT_LIT("run"), arena);
-  if (exec_id_parse(find.idempotency_key, "run", UINT16_MAX + 1, &id, NULL) != FF_OK) {
-    call(c, "find_executions", &find);
+  find.run = route_param(c->request.path, text_of(c->target.ptr, c->request.path_len),
+                         TEXT_LIT("run"), arena);
+  find.exact = s->token.ptr;
+  if (exec_id_parse(find.run, "run", UINT16_MAX + 1, &id, NULL) != FF_OK) {
+    call(c, "resolve_run", &find);
     return;
   }
   exec_id_format_plain(id, &s->run);
@@ -204,23 +209,13 @@ static void begin(struct connection *c, struct ff_str body) {
 
 /* ---- responses ---- */
 
-/* A request with a token learns nothing about which keys exist. */
-static void key_found(struct connection *c, const struct ff_find_executions_result *r) {
+static void key_found(struct connection *c, const struct ff_resolve_run_result *r) {
   struct stream_call *s = c->endpoint_state;
-  struct ff_error e = {.retry_after_ms = -1};
   struct exec_id id;
-  if (r->execution_ids.count == 1 &&
-      exec_id_parse(r->execution_ids.items[0], "run", UINT16_MAX + 1, &id, NULL) == FF_OK) {
-    exec_id_format_plain(id, &s->run);
-    call_for_run(c);
-    return;
-  }
-  if (s->token.ptr) (void)error_field(&e, FF_CODE_invalid_token, "token", RUN_TOKEN_INVALID);
-  else if (!r->execution_ids.count) (void)error_set(&e, FF_CODE_execution_not_found, NULL);
-  else
-    (void)error_field(&e, FF_CODE_invalid_input, "task",
-                      "several runs have this key; select one with ?task=NAME or use the run ID");
-  failed(c, &e);
+  enum ff_rc rc = exec_id_parse(ff_text(r->execution_id.text), "run", UINT16_MAX + 1, &id, NULL);
+  INVARIANT(rc == FF_OK);
+  exec_id_format_plain(id, &s->run);
+  call_for_run(c);
 }
 
 /* A line break in JSON is white space, but it would end the `data` line. */

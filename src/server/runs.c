@@ -1,9 +1,9 @@
 /*
  * /v1/runs. Each request is a short sequence of engine calls. wire/runs.def defines the parameters.
  *
- *   find   the run with that key, when the path has no id, or else the one run whose id starts with it
+ *   find   the run that the path or the `parent` filter names, unless that is a whole ID
  *   search for `q`, before a list or a count
- *   act    submit, signal, cancel, replay; an approval first finds out what the run is waiting for
+ *   act    submit, signal, approve, cancel, replay
  *   wait   for the run to finish, if requested
  *   read   the run, its input and its result
  *
@@ -23,10 +23,9 @@
 enum { SEARCH_HITS = 500, COUNTED_PER_STATUS = 250 };
 enum stage {
   FINDING,
-  MATCHING,
+  FINDING_PARENT,
+  CHECKING,
   SEARCHING,
-  ASKING,
-  LISTING,
   SELECTING,
   ACTING,
   SIGNALING,
@@ -42,12 +41,12 @@ struct run_call {
   enum stage stage;
   struct ff_str id; /* in the engine's form; absent = not known yet */
   int made_as, made_status;
-  bool made;                           /* submitted by this request */
-  bool sees;                           /* the caller may see more than id and state */
-  bool is_early_answer;                /* no open question matched the approval */
-  bool more_hits;                      /* than the search returned */
-  struct ff_str after_name, after_key; /* the last step examined */
-  struct ff_str next_cursor;           /* of the runs whose histories are being read */
+  bool made;            /* submitted by this request */
+  bool sees;            /* the caller may see more than id and state */
+  bool is_early_answer; /* no open question matched the approval */
+  uint8_t answer_outcome;
+  bool more_hits;            /* than the search returned */
+  struct ff_str next_cursor; /* of the runs whose histories are being read */
   struct ff_read_reply_args reply;
   int64_t reply_deadline_ms; /* on the monotonic clock */
   uint32_t reply_moves;
@@ -121,9 +120,11 @@ static int batch_status(const struct ff_submit_many_args *args,
 
 static void end_missing(struct connection *c) {
   struct ff_error e;
-  (void)error_field(&e, FF_CODE_execution_not_found, "run",
-                    "run not found: no run has the ID or key `" TEXT_FMT "`",
-                    TEXT_ARG(c->run->request.run));
+  bool is_parent = c->run->stage == FINDING_PARENT;
+  const struct ff_query_executions_args *filter = c->run->request.args;
+  struct ff_str name = is_parent ? filter->parent : c->run->request.run;
+  (void)error_field(&e, FF_CODE_execution_not_found, is_parent ? "parent" : "run",
+                    "run not found: no run has the ID or key `" TEXT_FMT "`", TEXT_ARG(name));
   end_with_error(c, 0, &e);
 }
 
@@ -141,11 +142,11 @@ static void call_internal(struct connection *c, enum op_id op, const void *args)
   request_call_as(c, &op_descriptions[op], args);
 }
 
-static void wait_for_run(struct connection *c, enum stage stage, uint64_t wait_ms) {
+static void wait_for_run(struct connection *c) {
   struct ff_wait_execution_args args = FF_ARGS(wait_execution);
   args.execution_id = c->run->id;
-  args.timeout_ms = wait_ms;
-  call(c, stage, "wait_execution", &args);
+  args.timeout_ms = c->run->request.wait_ms;
+  call(c, WAITING, "wait_execution", &args);
 }
 
 static void describe(struct connection *c) {
@@ -159,17 +160,8 @@ static void describe(struct connection *c) {
 }
 
 static void wait_and_describe(struct connection *c) {
-  if (c->run->request.wait_ms) wait_for_run(c, WAITING, c->run->request.wait_ms);
+  if (c->run->request.wait_ms) wait_for_run(c);
   else describe(c);
-}
-
-static void list_steps(struct connection *c) {
-  struct ff_list_steps_args args = FF_ARGS(list_steps);
-  args.execution_id = c->run->id;
-  args.after_name = c->run->after_name;
-  args.after_key = c->run->after_key;
-  args.limit = 1000;
-  call(c, LISTING, "list_steps", &args);
 }
 
 static void read_run_history(struct connection *c) {
@@ -207,6 +199,19 @@ static void signal_run(struct connection *c) {
   call(c, SIGNALING, "signal_run", &args);
 }
 
+/* The SDKs can answer a question by name before the run asks it. */
+static void answer_approval(struct connection *c) {
+  struct ff_answer_approval_args *args = c->run->request.args;
+  args->allow_early = true;
+  call(c, ACTING, "answer_approval", args);
+}
+
+static void check_input(struct connection *c) {
+  const struct ff_submit_args *submit = c->run->request.args;
+  struct ff_check_input_args args = {sizeof args, submit->execution_kind, submit->input_payload};
+  call(c, CHECKING, "check_input", &args);
+}
+
 static void query_runs(struct connection *c) {
   struct ff_query_executions_args *filter = c->run->request.args;
   if (c->run->request.dismissed)
@@ -242,61 +247,41 @@ static void call_route_op(struct connection *c) {
   if (route->name == RUN_get) wait_and_describe(c);
   else if (route->name == RUN_history) read_run_history(c);
   else if (route->name == RUN_histories) call(c, SELECTING, route->op, run->request.args);
-  else if (route->name == RUN_approve) wait_for_run(c, ASKING, 0);
+  else if (route->name == RUN_approve) answer_approval(c);
   else if (route->name == RUN_list || route->name == RUN_counts) search(c);
   else if (route->name == RUN_signal) signal_run(c);
   else if (run->request.dry_run) preview_retry(c);
   else call(c, ACTING, route->op, run->request.args);
 }
 
+/* A token that cannot list runs must not guess their IDs. The key of an erased run may be the start of an unrelated ID. */
 static void find(struct connection *c) {
-  struct ff_find_executions_args args = FF_ARGS(find_executions);
-  args.idempotency_key = c->run->request.run;
+  struct ff_resolve_run_args args = FF_ARGS(resolve_run);
+  args.run = c->run->request.run;
   args.execution_kind = c->run->request.kind;
-  call(c, FINDING, "find_executions", &args);
+  args.exact = !c->run->sees || c->run->request.route->name == RUN_erase;
+  call(c, FINDING, "resolve_run", &args);
 }
 
-static void match_prefix(struct connection *c) {
-  struct ff_query_executions_args args = FF_ARGS(query_executions);
-  args.id_prefix = c->run->request.run;
-  args.execution_kind = c->run->request.kind;
-  args.limit = 2;
-  call(c, MATCHING, "query_executions", &args);
+static void begin_without_run(struct connection *c) {
+  struct run_request *request = &c->run->request;
+  struct ff_resolve_run_args parent = FF_ARGS(resolve_run);
+  if (request->route->name == RUN_list || request->route->name == RUN_counts)
+    parent.run = run_parent_to_resolve(request->args);
+  if (parent.run.len) call(c, FINDING_PARENT, "resolve_run", &parent);
+  else if (request->checks_input) check_input(c);
+  else call_route_op(c);
 }
 
 /* ---- call results ---- */
 
-static void found(struct connection *c, const struct ff_find_executions_result *r) {
-  struct ff_error e;
-  if (!r->execution_ids.count) { /* a token that cannot list runs must not guess their ids */
-    /* The key of an erased run may be the start of an unrelated ID. */
-    if (c->run->sees && c->run->request.route->name != RUN_erase) match_prefix(c);
-    else end_missing(c);
-    return;
-  }
-  if (r->execution_ids.count > 1) {
-    (void)error_field(&e, FF_CODE_invalid_input, "kind", "several runs have this key; %s",
-                      c->run->request.kind.len ? "use the run ID" : "select one with ?task=NAME");
-    end_with_error(c, 0, &e);
-    return;
-  }
-  c->run->id = arena_text(&c->run->arena, r->execution_ids.items[0]);
+static void found(struct connection *c, const struct ff_resolve_run_result *r) {
+  struct run_call *run = c->run;
+  struct ff_query_executions_args *filter = run->request.args;
+  struct ff_str id = arena_text(&run->arena, ff_text(r->execution_id.text));
+  if (run->stage == FINDING_PARENT) filter->parent = id;
+  else run->id = id;
   call_route_op(c);
-}
-
-static void matched(struct connection *c, const struct ff_query_executions_result *r) {
-  struct ff_error e;
-  if (!r->executions.count) {
-    end_missing(c);
-  } else if (r->executions.count > 1) {
-    (void)error_field(&e, FF_CODE_invalid_input, "run",
-                      "the IDs of several runs start with `" TEXT_FMT "`; enter more of the ID",
-                      TEXT_ARG(c->run->request.run));
-    end_with_error(c, 0, &e);
-  } else {
-    c->run->id = arena_text(&c->run->arena, ff_text(r->executions.items[0].execution_id.text));
-    call_route_op(c);
-  }
 }
 
 static void searched(struct connection *c, const struct ff_search_result *r) {
@@ -321,72 +306,6 @@ static void read_histories(struct connection *c, const struct ff_query_execution
   }
   run->next_cursor = arena_text(&run->arena, r->next_cursor);
   call_internal(c, OP_worker_open_histories, &args);
-}
-
-/* Approves a run that is suspended on a waitpoint, such as a step of a flow file. */
-static void approve_waitpoint(struct connection *c, const struct ff_execution *x) {
-  struct run_call *run = c->run;
-  struct ff_deliver_approval_signal_args args = FF_ARGS(deliver_approval_signal);
-  const struct ff_send_signal_args *said = run->request.args;
-  struct ff_str by = said->sender.len ? said->sender : TEXT_LIT("api");
-  const struct ff_operation *op = ff_operation_find(TEXT_LIT("deliver_approval_signal"));
-  char text[80];
-  const char *why = request_require(c, access_of(op).asks, text, sizeof text);
-  if (why) {
-    runs_close(c);
-    answer_refuse(c, 403, why, "");
-    return;
-  }
-  args.comment = said->comment;
-  args.execution_id = run->id;
-  args.lane_id = x->lane_id;
-  args.waitpoint_id = ff_text(x->current_waitpoint_id.text);
-  args.signal_name = run->request.reject ? TEXT_LIT("rejected") : TEXT_LIT("approved");
-  args.idempotency_suffix = args.source_identity = by;
-  args.signal_dedup_ttl_ms = 86400000;
-  call(c, ACTING, op->name, &args);
-}
-
-static void choose_approval(struct connection *c, const struct ff_wait_execution_result *r) {
-  if (r->outcome == FF_outcome_none) end_missing(c);
-  else if (r->execution.current_waitpoint_id.text[0]) approve_waitpoint(c, &r->execution);
-  else list_steps(c);
-}
-
-static void answer_question(struct connection *c, struct ff_str signal) {
-  struct ff_send_signal_args *args = c->run->request.args;
-  args->name = signal;
-  args->answer = true;
-  args->payload = c->run->request.reject ? (struct ff_bytes){"no", 2} : (struct ff_bytes){"yes", 3};
-  args->payload_encoding = TEXT_LIT("text");
-  call(c, ACTING, "send_signal", args);
-}
-
-/* Finds the pending question, by name if one is given. A named question can be answered before it is asked. */
-static void match_question(struct connection *c, const struct ff_list_steps_result *r) {
-  struct run_call *run = c->run;
-  const struct ff_send_signal_args *args = run->request.args;
-  struct ff_error e;
-  for (size_t i = 0; i < r->steps.count; i++) {
-    const struct ff_step *s = &r->steps.items[i];
-    bool meant =
-        !args->name.len || text_equal(args->name, s->name) || text_equal(args->name, s->signal);
-    if (s->state != FF_step_state_waiting || !s->question.len || !meant) continue;
-    answer_question(c, s->signal);
-    return;
-  }
-  if (r->more && r->steps.count) {
-    const struct ff_step *last = &r->steps.items[r->steps.count - 1];
-    run->after_name = arena_text(&run->arena, last->name);
-    run->after_key = arena_text(&run->arena, last->key);
-    list_steps(c);
-  } else if (args->name.len) {
-    run->is_early_answer = true;
-    answer_question(c, args->name);
-  } else {
-    (void)error_set(&e, FF_CODE_target_not_signalable, "the run is not waiting for an approval");
-    end_with_error(c, 0, &e);
-  }
 }
 
 /* Also true of a duplicate, whose run may have been deleted while its key is still held. */
@@ -459,14 +378,18 @@ static void handle_reply(struct connection *c, const struct ff_read_reply_result
   call(c, AWAITING_REPLY, "read_reply", &run->reply);
 }
 
+static void approval_answered(struct connection *c, const struct ff_answer_approval_result *r) {
+  c->run->is_early_answer = r->is_early;
+  c->run->answer_outcome = r->outcome;
+  describe(c);
+}
+
 static void acted(struct connection *c, const void *result) {
   struct run_call *run = c->run;
-  if (run->is_early_answer) /* unless the run has asked meanwhile, or the request is a repeat */
-    run->is_early_answer =
-        ((const struct ff_send_signal_result *)result)->outcome == FF_outcome_accepted;
   switch (run->request.route->name) {
     case RUN_submit: submitted(c, result); return;
     case RUN_request: await_reply(c, result); return;
+    case RUN_approve: approval_answered(c, result); return;
     case RUN_value:
     case RUN_values: run_write_values(&run->body, run->request.args, result); break;
     case RUN_steps: run_write_steps(&run->body, result); break;
@@ -518,6 +441,8 @@ static void described(struct connection *c, const struct ff_describe_run_result 
   run_write_begin(&run->body, run->id, x->public_state, r->details.status);
   if (run->request.route->name == RUN_submit) run_write_created(&run->body, run->made);
   write_flag(&run->body, "early_answer", run->is_early_answer);
+  if (run->answer_outcome)
+    write_text(&run->body, "outcome", ff_text(ff_word(FF_WORD_outcome, run->answer_outcome)));
   if (!run->sees) {
     end(c);
     return;
@@ -544,12 +469,11 @@ static void signaled(struct connection *c, const struct ff_signal_run_result *r)
 void runs_answered(struct connection *c, const struct exchange *x) {
   const void *result = x->result;
   switch (c->run->stage) {
-    case FINDING: found(c, result); break;
-    case MATCHING: matched(c, result); break;
+    case FINDING:
+    case FINDING_PARENT: found(c, result); break;
+    case CHECKING: call_route_op(c); break;
     case SEARCHING: searched(c, result); break;
     case SELECTING: read_histories(c, result); break;
-    case ASKING: choose_approval(c, result); break;
-    case LISTING: match_question(c, result); break;
     case ACTING: acted(c, result); break;
     case SIGNALING: signaled(c, result); break;
     case AWAITING_REPLY: handle_reply(c, result); break;
@@ -562,11 +486,20 @@ void runs_answered(struct connection *c, const struct exchange *x) {
   }
 }
 
+/* A user's groups may grant the scope operate for only some tasks. Requiring it narrows the request to those. */
+static bool gains_scope_for_waitpoint(struct connection *c, const struct ff_error *e) {
+  char text[80];
+  return strcmp(e->field, "steps_only") == 0 &&
+         !request_require(c, waitpoint_approval_scopes(), text, sizeof text);
+}
+
 /* After a successful submission, the response has the run's ID even if a later stage fails. */
 void runs_failed(struct connection *c, const struct ff_error *e) {
   struct run_call *run = c->run;
   if (run->stage == EXPLAINING) {
     end(c);
+  } else if (gains_scope_for_waitpoint(c, e)) {
+    answer_approval(c);
   } else if (run->stage == SEARCHING &&
              (e->rc == FF_VALIDATION || e->code == FF_CODE_unavailable)) {
     query_runs(c); /* keys and ids are found without the search index */
@@ -630,7 +563,7 @@ void runs_begin(struct connection *c, struct ff_str body) {
     answer_refuse(c, 403, "waiting for a run requires a token with the scope read", "");
   } else if (!run->request.run.ptr) {
     if (!run->sees && run->request.batch_count) reject_batched_requests(run);
-    call_route_op(c);
+    begin_without_run(c);
   } else if (exec_id_parse(run->request.run, "run", UINT16_MAX + 1, &id, NULL) == FF_OK) {
     exec_id_format(id, &usual);
     run->id = arena_text(&run->arena, ff_text(usual.text));

@@ -20,14 +20,11 @@ static enum ff_rc reject_value(const char *name, const char *expected, struct ff
 
 static enum ff_rc read_parameter(struct ff_str name, struct ff_str value,
                                  struct ff_list_audit_entries_args *args, struct ff_error *e) {
-  struct exec_id run;
   struct uuid cursor;
   uint64_t limit = 0;
   if (text_equal_c(name, "actor")) {
     args->actor = value;
   } else if (text_equal_c(name, "run")) {
-    if (exec_id_parse(value, "run", UINT16_MAX + 1, &run, NULL) != FF_OK)
-      return reject_value("run", "the full ID of a run", value, e);
     args->execution_id = value;
   } else if (text_equal_c(name, "after")) {
     if (!uuid_parse(value, &cursor))
@@ -97,7 +94,7 @@ void openapi_audit(struct buffer *out) {
   buffer_append_c(out,
       ",\"/v1/audit\":{\"get\":{\"operationId\":\"get_audit_entries\","
       "\"summary\":\"List audit entries, newest first\",\"tags\":[\"audit\"],\"parameters\":["
-      QUERY("run", "string", "Selects the entries of the run with this ID.") ","
+      QUERY("run", "string", "Selects the entries of the run with this ID or key.") ","
       QUERY("actor", "string", "Selects the entries of this actor.") ","
       QUERY("limit", "integer", "Page size, 1 to 1,000.") ","
       QUERY("after", "string", "`next` of the previous page.")

@@ -179,6 +179,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
   openapi_word(w, FF_WORD_run_status, out);
   buffer_append_c(
       out, ",\"created\":" YES ",\"deleted\":" YES ",\"early_answer\":" YES ",\"key\":" TEXT
+           ",\"outcome\":" TEXT
            ",\"tags\":{\"type\":\"object\",\"additionalProperties\":" TEXT "},\"attempt\":" COUNT
            ",\"parent\":" TEXT ",\"definition\":" TEXT ",\"trace\":" TEXT
            ",\"progress\":{\"type\":\"object\",\"properties\":{\"percent\":" COUNT

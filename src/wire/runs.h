@@ -71,7 +71,7 @@ struct run_request {
   struct ff_strs task_defaults;
   bool has_priority;
   bool has_request; /* the signal fields of the submission describe a request */
-  bool reject;
+  bool checks_input;
   bool dry_run, oldest_first;
   const char *dismissed; /* the word that this filter adds to `status`, or NULL */
   bool without_input; /* or, of steps, without results */
@@ -95,6 +95,8 @@ enum ff_rc run_request_apply_start(const struct run_request *, struct arena *,
 /* Marks which options of a debounced submission replace those of its run. */
 enum ff_rc run_request_apply_debounce(const struct run_request *, struct arena *,
                                       struct ff_error *) MUST_USE;
+/* The `parent` filter if it is a key or the start of an ID, and otherwise an absent string. */
+struct ff_str run_parent_to_resolve(const struct ff_query_executions_args *);
 /* Rewrites an engine error to name the request's field instead of the operation's argument. */
 void run_error_name(const struct run_request *, struct ff_error *);
 

@@ -285,7 +285,7 @@ static bool set_yes(const struct reading *r, const struct run_member *m, const s
   } else if (in_query) r->out->without_input = no;
   else if (strcmp(m->name, "dry_run") == 0) r->out->dry_run = yes;
   else if (strcmp(m->name, "rerun") == 0) *(bool *)argument_at(r, m->argument) = !yes;
-  else *(*m->argument ? (bool *)argument_at(r, m->argument) : &r->out->reject) = yes;
+  else *(*m->argument ? (bool *)argument_at(r, m->argument) : &r->out->checks_input) = yes;
   return yes || no || reject_type(r, m, "true or false", in_query ? v->text : v->raw);
 }
 
@@ -570,6 +570,8 @@ static bool take_item(const struct reading *r, struct ff_str body) {
                         shown_length(body), body.ptr);
   if (!take_members(r, body, &seen)) return false;
   if (r->out->wait_ms) return reject_field(r, TEXT_LIT("wait"), "cannot be used in a batch");
+  if (r->out->checks_input)
+    return reject_field(r, TEXT_LIT("check_input"), "cannot be used in a batch");
   if (!((const struct ff_submit_args *)r->out->args)->execution_kind.ptr)
     return reject_field(r, TEXT_LIT("task"), "is required");
   return choose_kind(r);
@@ -613,6 +615,12 @@ static void complete_list(struct ff_query_executions_args *list, struct arena *a
     return;
   exec_id_format(id, &usual);
   list->cursor = arena_printf(arena, "%.*s:%s", (int)time_len, after.ptr, usual.text);
+}
+
+struct ff_str run_parent_to_resolve(const struct ff_query_executions_args *filter) {
+  struct exec_id id;
+  bool is_id = exec_id_parse(filter->parent, "parent", UINT16_MAX + 1, &id, NULL) == FF_OK;
+  return is_id || text_equal_c(filter->parent, "none") ? text_of(NULL, 0) : filter->parent;
 }
 
 static void complete_histories(struct ff_query_executions_args *list, struct arena *arena) {
@@ -676,7 +684,8 @@ static struct ff_str nested_name(const char *argument) {
   static const char *const names[][2] = {{"signal_payload", "signal.value"},
                                          {"signal_sender", "signal.by"},
                                          {"signal_key", "signal.key"},
-                                         {"unique_ms", "unique_until"}};
+                                         {"unique_ms", "unique_until"},
+                                         {"execution_kind", "task"}};
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     if (strcmp(argument, names[i][0]) == 0) return ff_text(names[i][1]);
   return (struct ff_str){NULL, 0};
@@ -698,8 +707,8 @@ void run_error_name(const struct run_request *request, struct ff_error *e) {
     snprintf(e->field, sizeof e->field, "request%.*s", (int)(name.len - skipped),
              name.ptr + skipped);
   }
-  if (text_starts_with(ff_text(e->detail), "TooLong(")) {
+  if (text_starts_with(ff_text(e->detail), "must be at most")) {
     struct ff_error given = *e;
-    snprintf(e->detail, sizeof e->detail, "%.64s: %.160s", given.field, given.detail);
+    snprintf(e->detail, sizeof e->detail, "%.64s %.160s", given.field, given.detail);
   }
 }

@@ -112,11 +112,10 @@ expect 3 cancel "$nobody"
 expect 3 replay "$nobody"
 expect 3 ops no_such_operation
 expect 3 lanes resume no-such-lane
-expect 1 get nonsense
-has err "invalid_input: no run has the key 'nonsense'"
-"$FF" cancel nonsense 2>err && fail 'an unknown key was cancelled'
-has err 'no run has this key, and it is not a run ID (nonsense)'
-has err 'execution_id'
+expect 3 get nonsense
+has err 'execution_not_found: no run has the ID or key `nonsense`'
+expect 3 cancel nonsense
+has err 'execution_not_found: no run has this ID or key (nonsense)'
 expect 1 submit kind --lane "$(printf 'tab\there')"
 has err lane_id
 expect 1 submit kind --policy '{"retry_policy":3}'

@@ -47,8 +47,8 @@ build() {
   expect 0 submit a --flow "$flow" --key "a-$flow" --delay 1h # keys serve as ids
   expect 0 submit b --flow "$flow" --key "b-$flow" --delay 1h
   expect 0 edge policy "b-$flow" any_of
-  expect 1 edge add "a-$flow" "c-$flow"
-  has err 'no run has the key'
+  expect 3 edge add "a-$flow" "c-$flow"
+  has err 'no run has the ID or key'
   for words in 'add x' 'nonsense a b' 'add a b --let-run' ''; do expect 2 edge $words; done
 
   # one that was staged and not applied

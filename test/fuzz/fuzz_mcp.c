@@ -20,7 +20,7 @@ const struct ff_str fuzz_seeds[] = {
     CALL("search_runs", "{\"q\":\"a&b=%\",\"tag\":\"a=b\",\"limit\":100,\"after\":\"1_2\"}"),
     CALL("start_run", "{\"task\":\"t\",\"input\":[1e9,\"\\ud800\"],\"tags\":{\"a\":\"\\u0000\"}}"),
     CALL("signal_run", "{\"run\":\"r\",\"name\":\"n\",\"value\":{\"a\":null},\"key\":\"\"}"),
-    CALL("retry_run", "{\"run\":\"r\",\"fresh\":true,\"from_step\":null}"),
+    CALL("retry_run", "{\"run\":\"r\",\"finished_at\":1,\"fresh\":true,\"from_step\":null}"),
     SEED("[{\"a\":\n\"\xc3\xa9\xf0\x9f\x98\x80\",\"a\":[[]]}, 1.5, \"\\udc00\"]"),
     {NULL, 0}};
 

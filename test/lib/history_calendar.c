@@ -22,6 +22,14 @@ DRAW(put_schedule) {
   for (int64_t s = 1; s < 8; s++) note_time(h, (now / 1000 + s) * 1000);
 }
 
+DRAW(edit_schedule) {
+  UNUSED;
+  x->name = pick_schedule(h);
+  if (chance(h, 60)) x->expression = chance(h, 50) ? TEXT_LIT("every 2s") : TEXT_LIT("every 7s");
+  x->has_jitter_ms = chance(h, 30);
+  x->jitter_ms = dice(h, 3000);
+}
+
 DRAW(get_schedule) {
   UNUSED;
   x->name = pick_schedule(h);
@@ -64,6 +72,7 @@ DRAW(delete_schedule) {
 
 static const struct draw draws[] = {
     {OP_put_schedule, 3, DRAW_ANY, draw_put_schedule},
+    {OP_edit_schedule, 1, DRAW_ANY, draw_edit_schedule},
     {OP_get_schedule, 2, DRAW_READ, draw_get_schedule},
     {OP_list_schedules, 1, DRAW_READ, draw_list_schedules},
     {OP_pause_schedule, 1, DRAW_ANY, draw_pause_schedule},

@@ -19,6 +19,15 @@ DRAW(set_limit) {
   note_time(h, now + 3200);
 }
 
+DRAW(edit_limit) {
+  static const struct ff_str bounds[] = {{"open", 4}, {"per", 3}, {"running", 7}};
+  UNUSED;
+  x->limit = pick_limit(h);
+  x->has_running = chance(h, 60);
+  x->running = x->has_running ? dice(h, 4) : 0;
+  x->remove = (struct ff_strs){bounds, dice(h, x->has_running ? 3 : 4)};
+}
+
 DRAW(delete_limit) {
   UNUSED;
   x->limit = pick_limit(h);
@@ -41,6 +50,7 @@ DRAW(set_share) {
 
 static const struct draw draws[] = {
     {OP_set_limit, 3, DRAW_ANY, draw_set_limit},
+    {OP_edit_limit, 1, DRAW_ANY, draw_edit_limit},
     {OP_delete_limit, 1, DRAW_ANY, draw_delete_limit},
     {OP_set_share, 1, DRAW_ANY, draw_set_share},
     {OP_list_limits, 1, DRAW_READ, draw_list_limits},

@@ -99,6 +99,26 @@ DRAW(find_executions) {
   x->idempotency_key = pick_name(h);
 }
 
+DRAW(resolve_run) {
+  UNUSED;
+  x->run = pick_name(h);
+}
+
+DRAW(check_input) {
+  UNUSED;
+  x->execution_kind = pick_name(h);
+  x->input_payload = pick_payload(h, a);
+}
+
+DRAW(answer_approval) {
+  struct ff_send_signal_args signal = {0};
+  draw_send_signal(h, a, now, &signal);
+  x->execution_id = signal.execution_id;
+  if (chance(h, 50)) x->name = signal.name;
+  x->reject = chance(h, 30);
+  x->allow_early = chance(h, 50);
+}
+
 DRAW(start_child) {
   UNUSED;
   x->handle = pick_handle(h);
@@ -130,6 +150,9 @@ static const struct draw draws[] = {
     {OP_begin_again, 1, DRAW_LEASE, draw_begin_again},
     {OP_await_step, 3, DRAW_LEASE, draw_await_step},
     {OP_send_signal, 3, DRAW_READ, draw_send_signal},
+    {OP_answer_approval, 1, DRAW_READ, draw_answer_approval},
+    {OP_resolve_run, 1, DRAW_READ, draw_resolve_run},
+    {OP_check_input, 1, DRAW_READ, draw_check_input},
     {OP_list_waits, 1, DRAW_READ, draw_list_waits},
     {OP_list_step_attempts, 1, DRAW_READ, draw_list_step_attempts},
     {OP_list_approvals, 1, DRAW_READ, draw_list_approvals},

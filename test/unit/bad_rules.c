@@ -43,7 +43,7 @@ static const struct rule rules[] = {
     {"throttled_by", TEXT, 256, NULL, 0},
     {"id_prefix", TEXT, 256, NULL, 0},
     {"query_executions.search", TEXT, 1024, NULL, 0},
-    {"search_hits", ANY, 0, NULL, 0}, /* operating.ff */
+    {"search_hits", ANY, 0, NULL, 0},   /* operating.ff */
     {"filter.cursor", ANY, 0, NULL, 0}, /* count_runs ignores it */
     {"search.match", CHOICE, 0, "prefix", 0},
     {"list_steps.omit", CHOICE, 0, "results", 0},
@@ -75,7 +75,7 @@ static const struct rule rules[] = {
     {"list_schedules.cursor", CHOICE, 0, NULL, 0},
     {"list_schedules.task", TEXT, 256, NULL, 0},
     {"list_schedules.omit", CHOICE, 0, "dynamic", 0},
-    {"put_schedule.dynamic", ANY, 0, NULL, 0}, /* dynamic_schedules.ff */
+    {"put_schedule.dynamic", ANY, 0, NULL, 0},  /* dynamic_schedules.ff */
     {"put_schedule.start_at", ANY, 0, NULL, 0}, /* calendars.ff */
     {"put_schedule.end_at", ANY, 0, NULL, 0},
     {"retry_now.end_delay", ANY, 0, NULL, 0}, /* start_now.ff */
@@ -96,6 +96,27 @@ static const struct rule rules[] = {
     {"revoke_lease.reason", TEXT, 4096, "r", 0},
     {"delay.delay_until", POSITIVE, 0, NULL, 1700000001000},
     {"place_hold.reason", CHOICE, 0, NULL, 0},
+    {"resolve_run.run", TEXT, 256, ID("77"), 0},
+    {"resolve_run.exact", ANY, 0, NULL, 0},
+    {"answer_approval.name", TEXT, 128, NULL, 0},
+    {"answer_approval.key", TEXT, 256, NULL, 0},
+    {"answer_approval.sender", TEXT, 256, NULL, 0},
+    {"answer_approval.comment", TEXT, 1024, NULL, 0},
+    {"answer_approval.waitpoint_id", ANY, 0, NULL, 0}, /* excludes the name: answer_approval.ff */
+    {"edit_run.previous_input", ANY, 0, NULL, 0},
+    {"cancel_execution.expected_status", CHOICE, 0, NULL, 0},
+    {"set_lane_state.expected_state", CHOICE, 0, NULL, 0},
+    {"reset_budget.has_reset_count", ANY, 0, NULL, 0},
+    {"reset_budget.reset_count", ANY, 0, NULL, 0},
+    {"run_schedule.request_id", CHOICE, 0, NULL, 0},
+    {"edit_schedule.name", TEXT, 256, "report", 0},
+    {"edit_schedule.expression", ANY, 0, NULL,
+     0}, /* these need a stored schedule: edit_schedule.ff */
+    {"edit_schedule.zone", ANY, 0, NULL, 0},
+    {"edit_schedule.missed", ANY, 0, NULL, 0},
+    {"edit_schedule.overlap", ANY, 0, NULL, 0},
+    {"edit_schedule.jitter_ms", ANY, 0, NULL, 0},
+    {"edit_limit.limit", ANY, 0, "openai", 0}, /* edit_limit.ff */
     {"dismiss_run.reason", TEXT, 1024, NULL, 0},
     {"pause_run.reason", TEXT, 1024, NULL, 0},
     {"edit_run.has_delay_ms", ANY, 0, NULL, 1},
@@ -133,8 +154,8 @@ static const struct rule rules[] = {
     {"register_tasks.slots", ANY, 0, NULL, 0},
     {"keep_schedules", ANY, 0, NULL, 0},
     {"keep_limits", ANY, 0, NULL, 0},
-    {"renew_worker.claims", ANY, 0, NULL, 0}, /* e2e/monitoring/operating.py */
-    {"renew_worker.leases", ANY, 0, NULL, 0}, /* task_workers.ff */
+    {"renew_worker.claims", ANY, 0, NULL, 0},   /* e2e/monitoring/operating.py */
+    {"renew_worker.leases", ANY, 0, NULL, 0},   /* task_workers.ff */
     {"renew_worker.stopping", ANY, 0, NULL, 0}, /* worker_rules.ff */
     {"retire_worker.crashed", ANY, 0, NULL, 0},
     {"retire_worker.frozen", ANY, 0, NULL, 0}, /* these six: e2e/workers/step_lifecycle.py */
@@ -603,8 +624,7 @@ static void set_list(const struct bad_world *world, const struct ff_operation *o
   memcpy(at, &list, sizeof list);
 }
 
-static const struct ff_waitpoint_binding good_binding = {
-    {UUID("cf"), 36}, {"k", 1}, false};
+static const struct ff_waitpoint_binding good_binding = {{UUID("cf"), 36}, {"k", 1}, false};
 static const struct ff_waitpoint_bindings good_bindings = {&good_binding, 1};
 
 static const struct ff_waitpoint_spec good_spec = {.matcher = {"go", 2}};

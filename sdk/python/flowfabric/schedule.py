@@ -14,7 +14,7 @@ class Schedule:
         zone: The IANA time zone of the expression.
         task: The name of the task that it runs.
         paused: Whether an operator has paused it.
-        next_at: The next scheduled time without jitter, or `None` after the schedule's last time.
+        next_at: When the next run starts, including its jitter, or `None` after the schedule's last time.
     """
 
     name: str

@@ -24,8 +24,8 @@ enum { ANSWER_MIN_MS = 1000, ANSWER_MAX_MS = 30000 };
 enum { TABLES_PATIENCE_MS = 1000, TABLES_PAUSE_MS = 20 };
 
 bool cli_store_is_memory(const struct cli *cli) {
-  return cli->url && (strncmp(cli->url, "memory:", 7) == 0 ||
-                      strncmp(cli->url, "sqlite::memory:", 15) == 0);
+  return cli->url &&
+         (strncmp(cli->url, "memory:", 7) == 0 || strncmp(cli->url, "sqlite::memory:", 15) == 0);
 }
 
 bool cli_store_path(const struct cli *cli, char *out, size_t out_size) {
@@ -251,15 +251,10 @@ static int look_for_flow(struct ff_engine *engine, const char *id) {
 
 static int look_for_key(struct ff_engine *engine, const char *key) {
   struct ff_error error;
-  struct ff_find_executions_result found;
-  if (cli_find(engine, NULL, key, &found, &error) != FF_OK) return -1;
-  bool there = found.execution_ids.count > 0;
-  struct ff_query_executions_result matches;
-  ff_clear(&found);
-  if (there || cli_find_by_prefix(engine, NULL, key, &matches) != FF_OK) return there;
-  there = matches.executions.count > 0;
-  ff_clear(&matches);
-  return there;
+  struct ff_id found;
+  enum ff_rc rc = cli_resolve_run(engine, NULL, key, false, &found, &error);
+  if (rc == FF_OK || error.code == FF_CODE_invalid_input) return 1; /* or several */
+  return rc == FF_NOT_FOUND ? 0 : -1;
 }
 
 int cli_look_for(struct ff_engine *engine, const char *id) {
@@ -282,9 +277,9 @@ bool cli_open_silently(struct cli *cli, enum cli_access access) {
   struct ff_error error;
   char path[4096] = "";
   bool file = cli_store_path(cli, path, sizeof(path)); /* else it is a server */
-  return (file && access == CLI_WATCH ? open_read_only(cli, path, &error)
-          : cli_store_is_database(cli)          ? open_database(cli, &error)
-                                      : open_reader(cli, path, &error)) == FF_OK;
+  return (file && access == CLI_WATCH  ? open_read_only(cli, path, &error)
+          : cli_store_is_database(cli) ? open_database(cli, &error)
+                                       : open_reader(cli, path, &error)) == FF_OK;
 }
 
 /* Who reads beside the owner sees what was just acknowledged a moment later (doc/reference/stores.md). */

@@ -3,6 +3,7 @@
  * or all that a filter names, after showing how many and asking.
  */
 #include "cli/args.h"
+#include "base/json/json.h"
 #include "base/os/wait.h"
 #include "change_options.h"
 #include "cli/output/out.h"
@@ -38,6 +39,12 @@ const char *cli_change_id(const struct change *change, size_t index) {
   return change->current[index % CALLERS_MAX].text;
 }
 
+int64_t cli_change_finished_at(const struct change *change, size_t index) {
+  int64_t seen = 0;
+  cli_spool_get(&change->finished_at, index, &seen);
+  return seen ? seen : change->named_at;
+}
+
 /* Everything is told in the order of the ids. What belongs to no caller alone is touched in its turn only. */
 void cli_change_await_turn(struct change *change, size_t index) {
   pthread_mutex_lock(&change->lock);
@@ -47,8 +54,8 @@ void cli_change_await_turn(struct change *change, size_t index) {
 }
 
 /* One line of a table, or the operation's result as JSON. */
-void cli_change_print(struct change *change, const char *operation, size_t index,
-                      const char *now, const void *result) {
+void cli_change_print(struct change *change, const char *operation, size_t index, const char *now,
+                      const void *result) {
   cli_change_await_turn(change, index);
   if (change->cli->format == CLI_TABLE)
     printf("%s  %s\n", cli_id(cli_change_id(change, index), (char[FF_ID_MAX]){0}), now);
@@ -61,6 +68,7 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   args.execution_id = ff_text(cli_change_id(change, index));
   args.reason = ff_text(change->reason);
   args.ask = change->ask;
+  args.expected_status = change->selection.args.status;
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "cancel_execution", index,
@@ -122,8 +130,7 @@ static enum ff_rc apply_block(struct change *change, size_t index, struct ff_err
   enum ff_rc rc = ff_block_execution_for_admission(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   if (result.outcome == FF_outcome_rejected) rc = refuse(error, result.message);
-  else
-    cli_change_print(change, "block_execution_for_admission", index, change->waits_for, &result);
+  else cli_change_print(change, "block_execution_for_admission", index, change->waits_for, &result);
   ff_clear(&result);
   return rc;
 }
@@ -176,10 +183,11 @@ static enum ff_rc apply_resume(struct change *change, size_t index, struct ff_er
 
 /* ---- which ones ---- */
 
-static void add_id(struct change *change, const char *text) {
+static void add_id(struct change *change, const char *text, int64_t finished_at) {
   struct ff_id id = {0};
   snprintf(id.text, sizeof id.text, "%s", text);
   cli_spool_append(&change->ids, &id);
+  cli_spool_append(&change->finished_at, &finished_at);
   change->count++;
 }
 
@@ -187,6 +195,7 @@ void cli_change_repeat(struct change *change, size_t index) {
   struct ff_id id;
   cli_spool_get(&change->ids, index, &id);
   cli_spool_append(&change->ids, &id);
+  cli_spool_append(&change->finished_at, &(int64_t){cli_change_finished_at(change, index)});
 }
 
 static void show_chosen(struct change *change, const struct ff_execution *e) {
@@ -200,8 +209,33 @@ static bool collect(void *user, const struct ff_execution *execution) {
   struct change *change = user;
   if (change->dry_run && !change->previews) show_chosen(change, execution);
   if (change->count_selected) change->count_selected(change, execution);
-  add_id(change, execution->execution_id.text);
+  add_id(change, execution->execution_id.text, execution->completed_at);
   return true;
+}
+
+/* A line of `ff list -o jsonl` also has the outcome that the user selected. */
+static int add_listed_run(struct change *change, const char *line) {
+  const struct json *run = NULL;
+  struct arena arena;
+  int64_t finished_at = 0;
+  arena_init(&arena);
+  bool is_json = json_parse_nul(ff_text(line), &arena, &run, NULL);
+  const struct json *id = is_json ? json_member(run, "execution_id") : NULL;
+  const struct json *completed_at = is_json ? json_member(run, "completed_at") : NULL;
+  bool has_id = id && id->type == JSON_STRING;
+  if (completed_at && !json_i64(completed_at, &finished_at)) finished_at = 0;
+  if (has_id) add_id(change, arena_text(&arena, id->text).ptr, finished_at);
+  arena_fini(&arena);
+  if (has_id) return CLI_OK;
+  return cli_error(CLI_USAGE, "expected a run ID or a line of `ff list -o jsonl`, got %.60s", line);
+}
+
+static int read_line(struct change *change, char *line) {
+  char *rest = NULL;
+  if (text_starts_with(ff_text(line), "{\"")) return add_listed_run(change, line);
+  for (char *id = strtok_r(line, " \t", &rest); id; id = strtok_r(NULL, " \t", &rest))
+    add_id(change, id, 0);
+  return CLI_OK;
 }
 
 static int read_ids(struct change *change) {
@@ -209,10 +243,12 @@ static int read_ids(struct change *change) {
   size_t size;
   const char *problem = cli_read_text("-", STDIN_MAX_BYTES, &text, &size);
   if (problem) return cli_error(CLI_USAGE, "cannot read run IDs from standard input: %s", problem);
-  for (char *id = strtok_r(text, " \t\r\n", &rest); id; id = strtok_r(NULL, " \t\r\n", &rest))
-    add_id(change, id);
+  int code = CLI_OK;
+  for (char *line = strtok_r(text, "\r\n", &rest); line && code == CLI_OK;
+       line = strtok_r(NULL, "\r\n", &rest))
+    code = read_line(change, line);
   free(text);
-  return CLI_OK;
+  return code;
 }
 
 /* Of ids there is nothing but the ids: the engine is asked what they are. */
@@ -249,10 +285,10 @@ static enum ff_rc look_again(struct change *change, const char *execution_id, bo
   args.execution_id = ff_text(execution_id);
   enum ff_rc rc = ff_read_execution_state(change->cli->engine, &args, &now, error);
   if (rc != FF_OK) return rc;
-  *moved = now.outcome == FF_outcome_none ||
-           !cli_select_has_state(&change->selection, now.public_state);
+  *moved =
+      now.outcome == FF_outcome_none || !cli_select_has_state(&change->selection, now.public_state);
   ff_clear(&now);
-  if (*moved) return rc;
+  if (*moved || change->apply == apply_cancel) return rc; /* which checks the status itself */
   return cli_select_lost_status(change->cli, &change->selection, execution_id, moved, error);
 }
 
@@ -261,6 +297,8 @@ static void print_outcome(struct change *change, size_t index, bool moved, enum 
   if (rc == FF_OK) {
     if (moved) change->moved++;
     else change->changed++;
+  } else if (change->selection.given && error->code == FF_CODE_state_changed) {
+    change->moved++;
   } else if (change->selection.given &&
              (error->code == change->moot || error->code == FF_CODE_execution_not_found)) {
     change->passed++;
@@ -394,8 +432,9 @@ static bool find_undismissed(void *user, const struct ff_execution *execution) {
   struct change *change = user;
   (void)execution;
   if (!change->selection.details || change->selection.details->dismissed) return true;
-  cli_note(change->cli, "ff: note: the filter also matches failed runs, which a bulk retry would "
-                        "restart; to prevent that, run `ff dismiss` with the same filter");
+  cli_note(change->cli,
+           "ff: note: the filter also matches failed runs, which a bulk retry would "
+           "restart; to prevent that, run `ff dismiss` with the same filter");
   return false;
 }
 
@@ -441,6 +480,19 @@ static int take_key(struct change *change, size_t index) {
   return code;
 }
 
+/* The user cannot have seen an outcome from after the IDs were given. */
+static int read_named_at(struct change *change, int64_t confirming_ms) {
+  struct ff_server_time_ms_result time;
+  struct ff_error error = {0};
+  if (ff_server_time_ms(change->cli->engine,
+                        &(struct ff_server_time_ms_args)FF_ARGS(server_time_ms), &time,
+                        &error) != FF_OK)
+    return cli_fail(change->cli, &error);
+  change->named_at = time.now_ms - confirming_ms;
+  ff_clear(&time);
+  return CLI_OK;
+}
+
 /* Ids as given, or what the filter finds; more than one thing is asked about first. */
 static int change_selected(struct change *change, struct cli_args *args) {
   struct cli *cli = change->cli;
@@ -451,14 +503,18 @@ static int change_selected(struct change *change, struct cli_args *args) {
                      cli->verb->name);
   if (given > 1)
     return cli_usage(cli, "%s expects only one of run IDs, --stdin and a filter", cli->verb->name);
-  for (int i = 0; i < args->word_count; i++) add_id(change, args->words[i]);
+  for (int i = 0; i < args->word_count; i++) add_id(change, args->words[i], 0);
   if (change->from_stdin) code = read_ids(change);
+  int64_t asked_at = cli_monotonic_ms();
   if (code == CLI_OK && change->count > 1) code = confirm(change);
   if (code != CLI_OK) return code;
+  int64_t confirming_ms = cli->yes ? 0 : cli_monotonic_ms() - asked_at;
   enum cli_access access = change->dry_run ? CLI_READ : CLI_WRITE;
   struct ff_id first;
   if (change->count) cli_spool_get(&change->ids, 0, &first);
   code = change->count ? cli_open_of(cli, access, first.text) : cli_open(cli, access);
+  if (code == CLI_OK && change->checks_outcome && change->count > 1)
+    code = read_named_at(change, confirming_ms);
   for (size_t i = 0; i < change->count && code == CLI_OK; i++) code = take_key(change, i);
   if (code != CLI_OK) return code;
   code = change_open(change);
@@ -505,6 +561,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   change->selection =
       (struct cli_selection){.args = FF_ARGS(query_executions), .is_for_change = true};
   change->ids.record_size = sizeof(struct ff_id);
+  change->finished_at.record_size = sizeof(int64_t);
   change->selection.args.public_state = ff_text(states);
   int option, code = CLI_OK;
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
@@ -518,6 +575,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   if (code == CLI_OK && change->check_options) code = change->check_options(change);
   if (code == CLI_OK) code = change_selected(change, &args);
   cli_spool_fini(&change->ids);
+  cli_spool_fini(&change->finished_at);
   return code;
 }
 
@@ -568,10 +626,12 @@ const struct cli_verb cli_verb_priority = {
     .name = "priority",
     .summary = "change the priority of queued runs",
     .usage = "priority RUN... N | --stdin N | FILTER N [--dry-run]",
-    .examples = "ff priority RUN 100\n"
-                "ff priority --queue images --tag customer=acme 100 --yes",
-    .notes = "N is from 0 to 9000, and runs with a higher priority start first. You can\n"
-             "change the priority only while a run is waiting for a worker." BULK_NOTES,
+    .examples =
+        "ff priority RUN 100\n"
+        "ff priority --queue images --tag customer=acme 100 --yes",
+    .notes =
+        "N is from 0 to 9000, and runs with a higher priority start first. You can\n"
+        "change the priority only while a run is waiting for a worker." BULK_NOTES,
     .options = options,
     .run = run_priority,
 };
@@ -589,8 +649,9 @@ const struct cli_verb cli_verb_hold = {
     .name = "hold",
     .summary = "stop queued runs from starting until you release them",
     .usage = "hold RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
-    .examples = "ff hold RUN --reason 'bad input'\n"
-                "ff hold --queue images --tag customer=acme",
+    .examples =
+        "ff hold RUN --reason 'bad input'\n"
+        "ff hold --queue images --tag customer=acme",
     .notes = "Workers cannot claim a held run. Use `ff release-hold` to release it." BULK_NOTES,
     .options = cancel_options,
     .run = run_hold,
@@ -630,11 +691,13 @@ const struct cli_verb cli_verb_block = {
     .name = "block",
     .summary = "block runs until a worker, budget or quota is available",
     .usage = "block RUN... | --stdin | FILTER [--for WHAT] [--reason TEXT] [--dry-run]",
-    .examples = "ff block RUN --reason 'no model'\n"
-                "ff block --queue images --for quota",
-    .notes = "The engine removes the block automatically when a capable worker registers, or\n"
-             "when no budget or quota limits the run. To stop a run from starting until you\n"
-             "release it, use `ff hold`." BULK_NOTES,
+    .examples =
+        "ff block RUN --reason 'no model'\n"
+        "ff block --queue images --for quota",
+    .notes =
+        "The engine removes the block automatically when a capable worker registers, or\n"
+        "when no budget or quota limits the run. To stop a run from starting until you\n"
+        "release it, use `ff hold`." BULK_NOTES,
     .options = block_options,
     .run = run_block,
 };
@@ -653,8 +716,9 @@ const struct cli_verb cli_verb_unblock = {
     .summary = "return blocked runs to their queue",
     .usage = "unblock RUN... | --stdin | FILTER [--dry-run]",
     .examples = "ff unblock RUN",
-    .notes = "Budgets and quotas still apply when a worker claims the run. To release a run\n"
-             "that was held with `ff hold`, use `ff release-hold`." BULK_NOTES,
+    .notes =
+        "Budgets and quotas still apply when a worker claims the run. To release a run\n"
+        "that was held with `ff hold`, use `ff release-hold`." BULK_NOTES,
     .options = options,
     .run = run_unblock,
 };
@@ -673,8 +737,9 @@ const struct cli_verb cli_verb_revoke = {
     .summary = "take running runs away from their workers",
     .usage = "revoke RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
     .examples = "ff revoke RUN",
-    .notes = "Revokes the lease of each run, so that another worker can claim it. Any later\n"
-             "call that the previous worker makes for that run is rejected." BULK_NOTES,
+    .notes =
+        "Revokes the lease of each run, so that another worker can claim it. Any later\n"
+        "call that the previous worker makes for that run is rejected." BULK_NOTES,
     .options = cancel_options,
     .run = run_revoke,
 };
@@ -693,8 +758,9 @@ const struct cli_verb cli_verb_resume = {
     .summary = "resume suspended runs without waiting for their signals",
     .usage = "resume RUN... | --stdin | FILTER [--dry-run]",
     .examples = "ff resume RUN",
-    .notes = "Applies to runs in the suspended state. To resume a paused queue, use\n"
-             "`ff queues resume`." BULK_NOTES,
+    .notes =
+        "Applies to runs in the suspended state. To resume a paused queue, use\n"
+        "`ff queues resume`." BULK_NOTES,
     .options = options,
     .run = run_resume,
 };

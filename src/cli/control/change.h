@@ -18,7 +18,7 @@
 enum { STDIN = CLI_SELECT_OPTIONS, DRY_RUN, OWN };
 #define TARGET_ROWS \
   CLI_SELECT_ROWS, \
-  [STDIN] = {"stdin", 0, NULL, "read run IDs from standard input, one per line"}
+  [STDIN] = {"stdin", 0, NULL, "read run IDs, or `ff list -o jsonl`, from standard input"}
 #define CHANGE_ROWS                                                                 \
   TARGET_ROWS, [DRY_RUN] = {"dry-run", 0, NULL, "list the matching runs without changing them"}
 
@@ -39,6 +39,7 @@ struct change {
   const char *waits_for; /* a word of FF_WORD_blocking_reason */
   char by[256];          /* the user's name, for the run's history */
   bool ask;
+  bool checks_outcome; /* `apply` calls cli_change_finished_at */
   bool previews; /* `apply` handles a dry run itself */
   int32_t priority;
   enum ff_rc (*apply)(struct change *, size_t index, struct ff_error *);
@@ -57,6 +58,8 @@ struct change {
   bool from_stdin, dry_run;
   struct cli_spool ids; /* of struct ff_id; a second pass appends to the selected runs */
   size_t count;         /* of the selected runs */
+  struct cli_spool finished_at; /* of int64_t, for each ID: as the user saw it; 0 = unknown */
+  int64_t named_at;             /* the store's time when the user gave the IDs; 0 = unknown */
   struct ff_id current[CALLERS_MAX]; /* the runs that are being changed, by index modulo CALLERS_MAX */
   size_t changed, passed, moved;
   atomic_size_t unchanged; /* runs that `apply` skipped without an error */
@@ -73,6 +76,8 @@ struct change {
 int cli_change_run(struct change *, const char *states, int argc, char **argv);
 /* The ID of the run for which `apply` was called. */
 const char *cli_change_id(const struct change *, size_t index);
+/* The latest time at which the run can have finished if it is still as the user saw it. 0 = unknown. */
+int64_t cli_change_finished_at(const struct change *, size_t index);
 /* Calls `apply` again, under a new index, for a run that it left unchanged. */
 void cli_change_repeat(struct change *, size_t index);
 /* Waits for the runs before this index. Afterwards, `apply` may print and change shared data. */

@@ -90,22 +90,16 @@ static int select_by_tag(struct cli *cli, const char *tag, struct id_list *ids) 
 /* The start of an ID is not accepted. Otherwise erasing the key `17` twice would select an
  * unrelated run the second time. */
 static int select_by_name(struct cli *cli, const char *name, struct id_list *ids) {
-  struct ff_find_executions_result found;
+  struct ff_id found;
   struct ff_error error = {0};
   int code = cli_open_of(cli, CLI_WRITE, name);
   if (code != CLI_OK) return code;
-  if (cli_is_id(name) && strpbrk(name, ".}")) {
-    add_id(ids, ff_text(name));
+  if (cli_resolve_run(cli->engine, cli->namespace_, name, true, &found, &error) == FF_OK) {
+    add_id(ids, ff_text(found.text));
     return CLI_OK;
   }
-  if (cli_find(cli->engine, cli->namespace_, name, &found, &error) != FF_OK)
-    return cli_fail(cli, &error);
-  if (found.execution_ids.count == 1) add_id(ids, found.execution_ids.items[0]);
-  else if (found.execution_ids.count)
-    code = cli_usage(cli, "more than one run has the key '%s'; use their IDs", name);
-  else code = cli_error(CLI_MISSING, "no run has the key '%s', and it is not a full run ID", name);
-  ff_clear(&found);
-  return code;
+  code = cli_fail(cli, &error);
+  return error.code == FF_CODE_invalid_input ? CLI_USAGE : code;
 }
 
 /* ---- erasing ---- */

@@ -1,5 +1,5 @@
 /*
- * Finds the questions of steps that wait for a person (ff ask, await_step), for ff approve and ff suspended.
+ * Finds the questions of steps that wait for a person (ff ask, await_step), for ff signal, ff send and ff suspended.
  */
 #include "cli/args.h"
 #include "cli/operation.h"
@@ -10,9 +10,7 @@
 
 #include <string.h>
 
-/* The first step that waits for the signal `wanted`, or for any if it is NULL. */
-static bool find_wait(const struct cli *cli, const char *id, const char *wanted, bool asks,
-                      char *signal, size_t size) {
+bool cli_step_waits_for(const struct cli *cli, const char *id, const char *signal) {
   struct ff_list_steps_args call = FF_ARGS(list_steps);
   struct ff_list_steps_result page;
   char name[160], key[300];
@@ -23,10 +21,7 @@ static bool find_wait(const struct cli *cli, const char *id, const char *wanted,
     if (ff_list_steps(cli->engine, &call, &page, NULL) != FF_OK) return false;
     for (size_t i = 0; i < page.steps.count && !found; i++) {
       const struct ff_step *s = &page.steps.items[i];
-      found = s->state == FF_step_state_waiting && (!asks || s->question.len) &&
-              (!wanted || (s->signal.len && text_equal(s->signal, ff_text(wanted))) ||
-               (asks && text_equal(s->name, ff_text(wanted))));
-      if (found) cli_str(s->signal, signal, size);
+      found = s->state == FF_step_state_waiting && s->signal.len && text_equal_c(s->signal, signal);
       call.after_name = ff_text(cli_str(s->name, name, sizeof name));
       call.after_key = ff_text(cli_str(s->key, key, sizeof key));
     }
@@ -36,17 +31,8 @@ static bool find_wait(const struct cli *cli, const char *id, const char *wanted,
   return found;
 }
 
-bool cli_question_of(const struct cli *cli, const char *id, const char *name, char *signal,
-                     size_t size) {
-  return find_wait(cli, id, name, true, signal, size);
-}
-
-bool cli_step_waits_for(const struct cli *cli, const char *id, const char *signal) {
-  char found[160];
-  return find_wait(cli, id, signal, false, found, sizeof found);
-}
-
-const char *cli_pending_approvals(struct cli *cli, const char *id, char *out, size_t size) {
+/* The quoted names of the run's pending approvals, or "" if it has none. */
+static const char *pending_approvals(struct cli *cli, const char *id, char *out, size_t size) {
   struct ff_describe_run_result run;
   char name[160];
   *out = '\0';
@@ -71,36 +57,9 @@ void cli_note_pause(struct cli *cli, const char *id) {
 
 void cli_note_unread_signal(struct cli *cli, const char *id, const char *signal) {
   char pending[400];
-  cli_pending_approvals(cli, id, pending, sizeof pending);
+  pending_approvals(cli, id, pending, sizeof pending);
   cli_note(cli, "ff: note: no step is waiting for '%s', so it was only stored%s%s", signal,
            *pending ? "; the run is waiting for the approval " : "", pending);
-}
-
-int cli_answer(struct cli *cli, const char *id, const char *signal, const char *by,
-               const char *comment, bool reject) {
-  struct ff_send_signal_args call = FF_ARGS(send_signal);
-  struct ff_send_signal_result sent;
-  struct ff_error error;
-  const char *answer = reject ? "no" : "yes";
-  call.execution_id = ff_text(id);
-  call.name = ff_text(signal);
-  call.payload = (struct ff_bytes){answer, strlen(answer)};
-  call.sender = ff_text(by);
-  call.comment = ff_text(comment);
-  call.answer = true;
-  if (ff_send_signal(cli->engine, &call, &sent, &error) != FF_OK)
-    return cli_fail_about(cli, id, &error);
-  bool is_unread = sent.outcome == FF_outcome_accepted; /* the step has stopped waiting meanwhile */
-  if (is_unread) cli_note_unread_signal(cli, id, signal);
-  if (cli->format == CLI_TABLE && !is_unread)
-    cli_print_line("%s %s of run %s", reject ? "Rejected" : "Approved", signal,
-                   cli_id(id, (char[FF_ID_MAX]){0}));
-  else if (cli->format == CLI_TABLE)
-    printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome), answer);
-  else cli_print_json("send_signal", &sent);
-  if (sent.outcome == FF_outcome_resumed) cli_note_pause(cli, id);
-  ff_clear(&sent);
-  return CLI_OK;
 }
 
 int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user) {

@@ -43,7 +43,6 @@ static const struct {
 struct selected_run {
   uint8_t status;
   bool is_handler, is_retried;
-  int64_t completed_at;
   size_t *awaited_skips; /* the counter of its skip, if a failure handler may be the cause */
 };
 
@@ -81,7 +80,6 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   struct selected_run selected;
   memset(&selected, 0, sizeof selected); /* the padding is written to a file too */
   selected.status = status;
-  selected.completed_at = execution->completed_at;
   selected.is_handler = is_handler_task(execution->execution_kind);
   cli_spool_append(&retry->runs, &selected);
   if (reason) retry->dismissed[reason]++;
@@ -161,7 +159,8 @@ static enum ff_rc preview_run(struct change *change, size_t index, struct ff_err
       preview_retry, .execution_id = ff_text(cli_change_id(change, index)),
       .from_step = a->from_step, .from_key = a->from_key, .fresh = a->fresh, .keep = a->keep,
       .force = a->force, .failed_steps = a->failed_steps, .skip_replaced = a->skip_replaced,
-      .reject_completed = a->reject_completed, .reject_unwanted = a->reject_unwanted);
+      .reject_completed = a->reject_completed, .reject_unwanted = a->reject_unwanted,
+      .completed_at = cli_change_finished_at(change, index));
   struct ff_preview_retry_result plan;
   enum ff_rc rc = ff_preview_retry(change->cli->engine, &args, &plan, error);
   if (rc != FF_OK) return rc;
@@ -185,7 +184,7 @@ static enum ff_rc retry_run(struct change *change, size_t index, struct ff_error
   struct ff_replay_execution_args args = retry->args;
   struct ff_replay_execution_result result;
   args.execution_id = ff_text(cli_change_id(change, index));
-  if (index < retry->runs.count) args.completed_at = get_run(retry, index).completed_at;
+  args.completed_at = cli_change_finished_at(change, index);
   enum ff_rc rc = ff_replay_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "replay_execution", index,
@@ -343,6 +342,7 @@ static int run_retry(struct cli *cli, int argc, char **argv) {
                           .apply = apply_retry,
                           .add_second_pass = repeat_after_handlers,
                           .print_summary = print_summary,
+                          .checks_outcome = true,
                           .previews = is_retry,
                           .done = is_retry ? "retried" : "replayed",
                           .moot = FF_CODE_execution_not_terminal,
@@ -396,6 +396,9 @@ const struct cli_verb cli_verb_retry = {
         "If it matches both a run and its failure handler, ff retries the handler, waits\n"
         "up to 30 seconds for it, and then retries the run.\n"
         "\n"
+        "ff never retries a failure that happened after it selected the run. To save a\n"
+        "selection for later, use `ff list -o jsonl`, which includes each run's outcome.\n"
+        "\n"
         "With --fresh, --force also ignores an undo that has failed." BULK_NOTES,
     .options = retry_options,
     .run = run_retry,
@@ -442,9 +445,9 @@ const struct cli_verb cli_verb_replay = {
 /* ---- ff dismiss ---- */
 
 static enum ff_rc apply_dismiss(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_dismiss_run_args args =
-      *FF_WITH(dismiss_run, .execution_id = ff_text(cli_change_id(change, index)),
-               .reason = ff_text(change->reason));
+  struct ff_dismiss_run_args args = *FF_WITH(
+      dismiss_run, .execution_id = ff_text(cli_change_id(change, index)),
+      .reason = ff_text(change->reason), .completed_at = cli_change_finished_at(change, index));
   struct ff_dismiss_run_result result;
   enum ff_rc rc = ff_dismiss_run(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
@@ -456,6 +459,7 @@ static enum ff_rc apply_dismiss(struct change *change, size_t index, struct ff_e
 static int run_dismiss(struct cli *cli, int argc, char **argv) {
   struct change change = {.cli = cli,
                           .apply = apply_dismiss,
+                          .checks_outcome = true,
                           .done = "dismissed",
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "they are unfinished or have completed"};

@@ -1,5 +1,5 @@
 /*
- * ff suspended, signal, approve, token and secret: what waits for the outside world, and the outside
+ * ff suspended, signal, token and secret: what waits for the outside world, and the outside
  * world's part, by hand.
  *
  * Who can open the store is an operator: a waitpoint's token is read from it when none is given. No
@@ -23,49 +23,21 @@
 
 /* ---- shared ---- */
 
-/* The waitpoint named by the second word, else the one the execution waits on; with its lane. */
 struct target {
-  const char *by; /* who approves; NULL = it is no approval */
-  uint8_t state;  /* the execution's */
-  char waitpoint[FF_ID_MAX], lane[80];
+  char waitpoint[FF_ID_MAX];
 };
 
-/* The waitpoint this approver was last heard at, so that a repeat is seen to be one (D-9). */
-static int find_heard(struct cli *cli, const char *id, struct target *target) {
-  struct ff_list_events_args args = FF_ARGS(list_events);
-  struct ff_list_events_result page;
-  struct ff_error error;
-  args.execution_id = ff_text(id);
-  args.limit = 1000;
-  for (bool more = target->by != NULL; more;) {
-    if (ff_list_events(cli->engine, &args, &page, &error) != FF_OK)
-      return cli_fail_about(cli, id, &error);
-    for (size_t i = 0; i < page.events.count; i++) {
-      const struct ff_event *e = &page.events.items[i];
-      args.after = e->event_id;
-      bool his = e->source_identity.len == strlen(target->by) &&
-                 memcmp(e->source_identity.ptr, target->by, e->source_identity.len) == 0;
-      if (e->signal_delivery != FF_signal_delivery_none && his)
-        snprintf(target->waitpoint, sizeof(target->waitpoint), "%s", e->waitpoint_id.text);
-    }
-    more = page.more;
-    ff_clear(&page);
-  }
-  if (target->waitpoint[0]) return CLI_OK;
-  const char *state = cli_read_status(cli, id, target->state);
-  if (target->state >= FF_public_state_completed)
-    return cli_error(CLI_REFUSED, "%s is %s, and no longer accepts signals", id, state);
-  if (target->by)
-    return cli_error(CLI_REFUSED,
-                     "%s is %s, and has no pending approval; use `ff why RUN` to "
-                     "see what it is waiting for, or `ff send RUN NAME yes` to answer in advance",
-                     id, state);
+static int reject_not_suspended(struct cli *cli, const char *id, uint8_t public_state) {
+  const char *status = cli_read_status(cli, id, public_state);
+  if (public_state >= FF_public_state_completed)
+    return cli_error(CLI_REFUSED, "%s is %s, and no longer accepts signals", id, status);
   return cli_error(CLI_REFUSED,
                    "%s is %s; use `ff send` to signal a waiting step, or choose a "
                    "waitpoint with --waitpoint (`ff token RUN` lists them)",
-                   id, state);
+                   id, status);
 }
 
+/* The given waitpoint, or else the one at which the run is suspended. */
 static int find_target(struct cli *cli, const char *id, const char *waitpoint,
                        struct target *target) {
   struct ff_describe_execution_args args = FF_ARGS(describe_execution);
@@ -77,11 +49,20 @@ static int find_target(struct cli *cli, const char *id, const char *waitpoint,
   int code = found.outcome == FF_outcome_none ? cli_missing(cli, id) : CLI_OK;
   const char *current = found.execution.current_waitpoint_id.text;
   snprintf(target->waitpoint, sizeof(target->waitpoint), "%s", waitpoint ? waitpoint : current);
-  target->state = found.execution.public_state;
-  cli_str(found.execution.lane_id, target->lane, sizeof(target->lane));
+  if (code == CLI_OK && !target->waitpoint[0])
+    code = reject_not_suspended(cli, id, found.execution.public_state);
   ff_clear(&found);
-  if (code == CLI_OK && !target->waitpoint[0]) code = find_heard(cli, id, target);
   return code;
+}
+
+/* Containers and services have no $USER, and some users no name. */
+const char *cli_own_name(char out[32]) {
+  const char *name = getenv("USER");
+  if (name && *name) return name;
+  name = os_user_name();
+  if (name) return name;
+  snprintf(out, 32, "uid-%lu", (unsigned long)geteuid());
+  return out;
 }
 
 /* `{fp:N}` of an execution id, which begins with that or with `N.`. */
@@ -135,7 +116,10 @@ static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_ta
     cli_line(run.execution.execution_kind, task, sizeof task);
     ff_clear(&run);
   }
-  const char *cells[] = {key, task, id, cli_line(cli_reason(entry->reason), reason, sizeof reason),
+  const char *cells[] = {key,
+                         task,
+                         id,
+                         cli_line(cli_reason(entry->reason), reason, sizeof reason),
                          cli_time_text(entry->suspended_since, since),
                          entry->timeout_at ? cli_time_text(entry->timeout_at, until) : NULL};
   cli_table_add(table, cells);
@@ -197,8 +181,7 @@ static int run_suspended(struct cli *cli, int argc, char **argv) {
   int code = cli_open(cli, CLI_READ);
   if (code == CLI_OK) code = count_partitions(cli, &partitions);
   if (code != CLI_OK) return code;
-  if (cli->format == CLI_TABLE)
-    cli_table_init(&table, headings, CLI_COUNT(headings));
+  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
   else cli_list_begin(&list, cli);
   for (unsigned p = 0; p < partitions && code == CLI_OK; p++)
     code = list_partition(cli, p, &list, &table);
@@ -211,9 +194,10 @@ const struct cli_verb cli_verb_suspended = {
     .summary = "list the runs that are waiting for a signal or an approval",
     .usage = "suspended",
     .examples = "ff suspended\nff suspended -o jsonl",
-    .notes = "`ff list --status awaiting_signal,awaiting_approval` selects such runs too. The\n"
-             "low-level state `suspended` covers only runs that wait at a waitpoint. With a\n"
-             "limited token, only `ff list` shows those runs.",
+    .notes =
+        "`ff list --status awaiting_signal,awaiting_approval` selects such runs too. The\n"
+        "low-level state `suspended` covers only runs that wait at a waitpoint. With a\n"
+        "limited token, only `ff list` shows those runs.",
     .run = run_suspended,
     .watches = true,
 };
@@ -258,9 +242,8 @@ static void split_source(const char *source, struct ff_deliver_signal_args *args
   if (colon) args->source_identity = ff_text(colon + 1);
 }
 
-static int send_signal(struct cli *cli, const char *id, const char *name,
-                       const struct sending *s, const struct target *target, const char *token,
-                       struct ff_bytes payload) {
+static int send_signal(struct cli *cli, const char *id, const char *name, const struct sending *s,
+                       const struct target *target, const char *token, struct ff_bytes payload) {
   struct ff_deliver_signal_args args = FF_ARGS(deliver_signal);
   struct ff_deliver_signal_result sent;
   struct ff_error error;
@@ -321,8 +304,7 @@ static bool is_for_step(struct cli *cli, const char *id, const char *name,
   return !suspended && cli_step_waits_for(cli, id, name);
 }
 
-static int run_sending(struct cli *cli, const char *id, const char *name,
-                       const struct sending *s) {
+static int run_sending(struct cli *cli, const char *id, const char *name, const struct sending *s) {
   struct target target = {0};
   char token[512], *line = NULL, *payload = NULL;
   size_t size = 0;
@@ -368,118 +350,17 @@ const struct cli_verb cli_verb_signal = {
     .name = "signal",
     .summary = "deliver a signal to a run that is waiting for it",
     .usage = "signal RUN NAME [OPTIONS]",
-    .examples = "ff signal RUN paid --payload '{\"eur\":7}'\n"
-                "ff signal RUN ok --token-file - < token",
-    .notes = "The signal goes to the waitpoint that the run is suspended on, or to the step\n"
-             "that is waiting for NAME, such as `ff receive` or task.signal in Python. To send\n"
-             "a signal before a step waits for it, use `ff send`.\n"
-             "\n"
-             "Without --token-file, ff reads the waitpoint's token from the store.",
+    .examples =
+        "ff signal RUN paid --payload '{\"eur\":7}'\n"
+        "ff signal RUN ok --token-file - < token",
+    .notes =
+        "The signal goes to the waitpoint that the run is suspended on, or to the step\n"
+        "that is waiting for NAME, such as `ff receive` or task.signal in Python. To send\n"
+        "a signal before a step waits for it, use `ff send`.\n"
+        "\n"
+        "Without --token-file, ff reads the waitpoint's token from the store.",
     .options = signal_options,
     .run = run_signal,
-};
-
-/* ---- approve ---- */
-
-enum { BY, REJECT, AT, COMMENT, APPROVAL };
-
-static const struct cli_option approve_options[] = {
-    [BY] = {"by", 0, "NAME", "name of the approver (default: your user name)"},
-    [REJECT] = {"reject", 0, NULL, "reject instead of approving"},
-    [AT] = {"waitpoint", 0, "UUID", "waitpoint to signal (default: the run's current waitpoint)"},
-    [COMMENT] = {"comment", 0, "TEXT", "comment to store with the answer"},
-    [APPROVAL] = {"name", 0, "NAME", "approval to answer (default: the first by name)"},
-    {NULL, 0, NULL, NULL},
-};
-
-static int approve(struct cli *cli, const char *id, const char *by, bool reject,
-                   const char *waitpoint, const char *comment, const char *name) {
-  struct ff_deliver_approval_signal_args args = FF_ARGS(deliver_approval_signal);
-  struct ff_deliver_approval_signal_result sent;
-  struct ff_error error;
-  struct target target = {.by = by};
-  char question[160];
-  if (!waitpoint && cli_question_of(cli, id, name, question, sizeof question))
-    return cli_answer(cli, id, question, by, comment, reject);
-  if (name) {
-    char pending[400];
-    cli_pending_approvals(cli, id, pending, sizeof pending);
-    return cli_error(CLI_REFUSED, "%s has no pending approval named '%s'; %s%s", id, name,
-                     *pending ? "it is waiting for " : "see `ff steps RUN`", pending);
-  }
-  int code = find_target(cli, id, waitpoint, &target);
-  if (code != CLI_OK) return code;
-  args.comment = ff_text(comment);
-  args.execution_id = ff_text(id);
-  args.lane_id = ff_text(target.lane);
-  args.waitpoint_id = ff_text(target.waitpoint);
-  args.signal_name = ff_text(reject ? "rejected" : "approved");
-  args.idempotency_suffix = args.source_identity = ff_text(by);
-  args.signal_dedup_ttl_ms = 86400000;
-  if (ff_deliver_approval_signal(cli->engine, &args, &sent, &error) != FF_OK)
-    return cli_fail_about(cli, id, &error);
-  if (cli->format != CLI_TABLE) cli_print_json("deliver_approval_signal", &sent);
-  else if (sent.effect == FF_signal_effect_resume_condition_satisfied)
-    printf("%s run %s\n", reject ? "Rejected" : "Approved", cli_id(id, (char[FF_ID_MAX]){0}));
-  else
-    printf("%s  %s\n", ff_word(FF_WORD_outcome, sent.outcome),
-           sent.outcome == FF_outcome_accepted
-               ? cli_reason_c(ff_word(FF_WORD_signal_effect, sent.effect))
-               : sent.existing_signal_id.text);
-  if (cli->format == CLI_TABLE && sent.effect != FF_signal_effect_resume_condition_satisfied)
-    cli_note(cli, "ff: note: this answer did not resume the run; see `ff why RUN`");
-  ff_clear(&sent);
-  return CLI_OK;
-}
-
-/* Containers and services have no $USER, and some users no name. */
-const char *cli_own_name(char out[32]) {
-  const char *name = getenv("USER");
-  if (name && *name) return name;
-  name = os_user_name();
-  if (name) return name;
-  snprintf(out, 32, "uid-%lu", (unsigned long)geteuid());
-  return out;
-}
-
-static int run_approve(struct cli *cli, int argc, char **argv) {
-  char number[32];
-  const char *by = cli_own_name(number), *waitpoint = NULL, *comment = NULL, *name = NULL;
-  struct cli_args args;
-  bool reject = false;
-  int option;
-  cli_args_init(&args, cli, argc, argv);
-  while ((option = cli_args_next(&args)) >= 0) {
-    if (option == BY) by = args.value;
-    else if (option == AT) waitpoint = args.value;
-    else if (option == COMMENT) comment = args.value;
-    else if (option == APPROVAL) name = args.value;
-    else reject = true;
-  }
-  int code = cli_args_stop(option);
-  if (code != CLI_OK || option != CLI_ARGS_END) return code;
-  if (args.word_count != 1) return cli_usage(cli, "approve expects one run ID or key");
-  if (!*by) return cli_usage(cli, "--by expects a name");
-  if (name && waitpoint) return cli_usage(cli, "--name cannot be combined with --waitpoint");
-  const char *id = args.words[0];
-  code = cli_open_execution(cli, CLI_WRITE, &id);
-  return code == CLI_OK ? approve(cli, id, by, reject, waitpoint, comment, name) : code;
-}
-
-const struct cli_verb cli_verb_approve = {
-    .name = "approve",
-    .summary = "approve or reject a run that is waiting for approval",
-    .usage = "approve RUN [--name NAME] [--by NAME] [--reject] [--comment TEXT]",
-    .examples = "ff approve RUN\n"
-                "ff approve RUN --by ann --reject",
-    .notes = "If a step of the run has asked a question, as `ff ask` does, the step receives\n"
-             "the answer \"yes\" or \"no\". If several are pending, choose one with --name.\n"
-             "\n"
-             "If the run is suspended on a waitpoint, the waitpoint receives the signal\n"
-             "\"approved\" or \"rejected\" from the source operator:NAME. Repeated approvals\n"
-             "under the same name count once.",
-    .options = approve_options,
-    .run = run_approve,
 };
 
 /* ---- token ---- */
@@ -548,8 +429,9 @@ const struct cli_verb cli_verb_token = {
     .summary = "list the waitpoints of a run, or print a waitpoint's token",
     .usage = "token RUN [WAITPOINT]",
     .examples = "ff token RUN",
-    .notes = "A token authorizes its holder to signal that waitpoint. Treat it as a secret,\n"
-             "and don't write it to logs.",
+    .notes =
+        "A token authorizes its holder to signal that waitpoint. Treat it as a secret,\n"
+        "and don't write it to logs.",
     .run = run_token,
 };
 
@@ -653,8 +535,8 @@ static int change_secret(struct cli *cli, const struct cli_args *args, const cha
   if (code == CLI_OK) code = cli_open(cli, CLI_WRITE);
   const char *secret = given ? given : made;
   if (code == CLI_OK)
-    code = rotates ? rotate(cli, args->words[1], secret, grace_ms)
-                   : seed(cli, args->words[1], secret);
+    code =
+        rotates ? rotate(cli, args->words[1], secret, grace_ms) : seed(cli, args->words[1], secret);
   if (given) explicit_bzero(given, strlen(given));
   explicit_bzero(made, sizeof(made));
   free(given);
@@ -686,17 +568,20 @@ static int run_secret(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_secret = {
     .name = "secret",
     .summary = "list, rotate or seed the keys that sign waitpoint tokens",
-    .usage = "secret kids\n"
-             "       ff secret rotate KID [--grace DURATION] [--secret-file FILE]\n"
-             "       ff secret seed KID --secret-file FILE",
-    .examples = "ff secret kids\n"
-                "ff secret rotate 2026-11 --grace 2d\n"
-                "ff secret seed k1 --secret-file - < secret.hex",
-    .notes = "KID is a key ID, the name that you give to a secret. `kids` lists the key IDs\n"
-             "in use, `rotate` switches to a new secret, and `seed` sets the first secret.\n"
-             "\n"
-             "Without --secret-file, `rotate` generates a random secret. ff never prints a\n"
-             "secret.",
+    .usage =
+        "secret kids\n"
+        "       ff secret rotate KID [--grace DURATION] [--secret-file FILE]\n"
+        "       ff secret seed KID --secret-file FILE",
+    .examples =
+        "ff secret kids\n"
+        "ff secret rotate 2026-11 --grace 2d\n"
+        "ff secret seed k1 --secret-file - < secret.hex",
+    .notes =
+        "KID is a key ID, the name that you give to a secret. `kids` lists the key IDs\n"
+        "in use, `rotate` switches to a new secret, and `seed` sets the first secret.\n"
+        "\n"
+        "Without --secret-file, `rotate` generates a random secret. ff never prints a\n"
+        "secret.",
     .options = secret_options,
     .words = "kids rotate seed",
     .run = run_secret,

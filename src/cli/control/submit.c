@@ -13,8 +13,29 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { LANE, PAYLOAD, ENCODING, PRIORITY, TAG, KEY, DELAY, DEADLINE, POLICY, LIMIT, SHARE, ID,
-       FLOW, WAIT, ON_CONFLICT, UNIQUE_UNTIL, DEBOUNCE, MAX_WAIT, START_AT, EXPIRES };
+enum {
+  LANE,
+  PAYLOAD,
+  ENCODING,
+  PRIORITY,
+  TAG,
+  KEY,
+  DELAY,
+  DEADLINE,
+  POLICY,
+  LIMIT,
+  SHARE,
+  ID,
+  FLOW,
+  WAIT,
+  ON_CONFLICT,
+  UNIQUE_UNTIL,
+  DEBOUNCE,
+  MAX_WAIT,
+  START_AT,
+  EXPIRES,
+  CHECK_INPUT
+};
 
 static const struct cli_option options[] = {
     [LANE] = {"queue", 'l', "QUEUE", "queue to submit to"},
@@ -34,12 +55,12 @@ static const struct cli_option options[] = {
     [WAIT] = {"wait", 'w', NULL, "wait for the run to finish and print its result"},
     [ON_CONFLICT] = {"on-conflict", 0, "ACTION",
                      "if a run has the key: use_existing, replace or reject"},
-    [UNIQUE_UNTIL] = {"unique-until", 0, "UNTIL",
-                      "started, finished, resolved or a duration"},
+    [UNIQUE_UNTIL] = {"unique-until", 0, "UNTIL", "started, finished, resolved or a duration"},
     [DEBOUNCE] = {"debounce", 0, "DURATION", "start when submissions with the key pause this long"},
     [MAX_WAIT] = {"max-wait", 0, "DURATION", "longest delay that --debounce can cause"},
     [START_AT] = {"start-at", 0, "WHEN", "the same as --delay"},
     [EXPIRES] = {"expires", 0, "WHEN", "expire the run if it has not started by this time"},
+    [CHECK_INPUT] = {"check-input", 0, NULL, "reject an input that doesn't fit the task"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -51,7 +72,7 @@ struct submission {
   size_t limit_count;
   struct ff_str share;
   const char *flow; /* NULL = none */
-  bool wait;
+  bool wait, checks_input;
   uint64_t delay_ms, deadline_ms;
   struct ff_submit_args unique; /* the options for a repeated key */
   bool has_unique, has_priority;
@@ -97,57 +118,58 @@ static int take_option(struct cli *cli, struct submission *s, int option, const 
   size_t size = 0;
   int code = CLI_OK;
   switch (option) {
-  case LANE: a->lane_id = ff_text(value); break;
-  case PAYLOAD:
-    free(s->payload);
-    s->payload = NULL;
-    code = cli_read_value(cli, "the payload", value, &s->payload, &size);
-    a->input_payload = (struct ff_bytes){s->payload, size};
-    break;
-  case ENCODING: a->payload_encoding = ff_text(value); break;
-  case PRIORITY:
-    if (!cli_parse_number(value, 0, 9000, &number))
-      return cli_usage(cli, "--priority expects a number from 0 to 9000, got '%s'", value);
-    a->priority = (int32_t)number;
-    s->has_priority = true;
-    break;
-  case TAG:
-    if (!cli_pairs_add(&s->tags, value))
-      return cli_usage(cli, "--tag expects KEY=VALUE, got '%s'", value);
-    break;
-  case KEY: a->idempotency_key = ff_text(value); break;
-  case DELAY:
-    if (!parse_time(value, &a->delay_until, &s->delay_ms))
-      return cli_usage(cli,
-                       "--delay expects a duration or time such as 10s, @1700000000000 or "
-                       "2027-03-28T01:00:00Z, got '%s'",
-                       value);
-    break;
-  case DEADLINE:
-    if (!parse_time(value, &a->deadline_at, &s->deadline_ms))
-      return cli_usage(cli,
-                       "--deadline expects a duration or time such as 10s, @1700000000000 or "
-                       "2027-03-28T01:00:00Z, got '%s'",
-                       value);
-    break;
-  case POLICY:
-    free(s->policy);
-    s->policy = NULL;
-    code = cli_read_value(cli, "the policy", value, &s->policy, &size);
-    if (code != CLI_OK) break;
-    a->policy = (struct ff_str){s->policy, size};
-    code = cli_check_policy(cli, a->policy);
-    break;
-  case LIMIT:
-    if (s->limit_count < CLI_COUNT(s->limits)) s->limits[s->limit_count++] = ff_text(value);
-    break;
-  case SHARE: s->share = ff_text(value); break;
-  case ID: a->execution_id = ff_text(value); break;
-  case FLOW: s->flow = value; break;
-  case START_AT: s->start_at = value; break;
-  case EXPIRES: s->expires = value; break;
-  case WAIT: s->wait = true; break;
-  default: code = take_unique_option(cli, s, option, value);
+    case LANE: a->lane_id = ff_text(value); break;
+    case PAYLOAD:
+      free(s->payload);
+      s->payload = NULL;
+      code = cli_read_value(cli, "the payload", value, &s->payload, &size);
+      a->input_payload = (struct ff_bytes){s->payload, size};
+      break;
+    case CHECK_INPUT: s->checks_input = true; break;
+    case ENCODING: a->payload_encoding = ff_text(value); break;
+    case PRIORITY:
+      if (!cli_parse_number(value, 0, 9000, &number))
+        return cli_usage(cli, "--priority expects a number from 0 to 9000, got '%s'", value);
+      a->priority = (int32_t)number;
+      s->has_priority = true;
+      break;
+    case TAG:
+      if (!cli_pairs_add(&s->tags, value))
+        return cli_usage(cli, "--tag expects KEY=VALUE, got '%s'", value);
+      break;
+    case KEY: a->idempotency_key = ff_text(value); break;
+    case DELAY:
+      if (!parse_time(value, &a->delay_until, &s->delay_ms))
+        return cli_usage(cli,
+                         "--delay expects a duration or time such as 10s, @1700000000000 or "
+                         "2027-03-28T01:00:00Z, got '%s'",
+                         value);
+      break;
+    case DEADLINE:
+      if (!parse_time(value, &a->deadline_at, &s->deadline_ms))
+        return cli_usage(cli,
+                         "--deadline expects a duration or time such as 10s, @1700000000000 or "
+                         "2027-03-28T01:00:00Z, got '%s'",
+                         value);
+      break;
+    case POLICY:
+      free(s->policy);
+      s->policy = NULL;
+      code = cli_read_value(cli, "the policy", value, &s->policy, &size);
+      if (code != CLI_OK) break;
+      a->policy = (struct ff_str){s->policy, size};
+      code = cli_check_policy(cli, a->policy);
+      break;
+    case LIMIT:
+      if (s->limit_count < CLI_COUNT(s->limits)) s->limits[s->limit_count++] = ff_text(value);
+      break;
+    case SHARE: s->share = ff_text(value); break;
+    case ID: a->execution_id = ff_text(value); break;
+    case FLOW: s->flow = value; break;
+    case START_AT: s->start_at = value; break;
+    case EXPIRES: s->expires = value; break;
+    case WAIT: s->wait = true; break;
+    default: code = take_unique_option(cli, s, option, value);
   }
   return code;
 }
@@ -165,8 +187,10 @@ static int apply_expires(struct cli *cli, struct submission *s) {
   int64_t value = 0;
   bool is_duration = cli_parse_duration(s->expires + (*s->expires == '+'), &value);
   if (is_duration ? value <= 0 : !cli_parse_time(s->expires, &value))
-    return cli_usage(cli, "--expires expects a positive duration or a time such as 10m or "
-                          "2027-03-28T01:00:00Z, got '%s'", s->expires);
+    return cli_usage(cli,
+                     "--expires expects a positive duration or a time such as 10m or "
+                     "2027-03-28T01:00:00Z, got '%s'",
+                     s->expires);
   if (!is_duration && value <= s->args.delay_until)
     return cli_usage(cli, "--expires must be after the start time, got '%s'", s->expires);
   const char *blanks = " \t\r\n", *given = s->args.policy.len ? s->policy : "{}";
@@ -241,6 +265,10 @@ static int submit(struct cli *cli, struct submission *s) {
   int code = s->flow ? cli_open_of(cli, CLI_WRITE, s->flow) : cli_open(cli, CLI_WRITE);
   if (code != CLI_OK) return code;
   s->args.tags = (struct ff_pairs){s->tags.items, s->tags.count};
+  struct ff_check_input_args check = *FF_WITH(check_input, .execution_kind = s->args.execution_kind,
+                                              .input_payload = s->args.input_payload);
+  if (s->checks_input && ff_check_input(cli->engine, &check, NULL, &error) != FF_OK)
+    return cli_fail(cli, &error);
   if (store(cli, s, &result, &error) != FF_OK) return cli_fail(cli, &error);
   struct ff_id id = result.execution_id;
   if (result.outcome == FF_outcome_duplicate) {
@@ -276,11 +304,13 @@ static int take_words(struct cli *cli, struct submission *s, const struct cli_ar
     return cli_usage(
         cli, "--flow cannot be combined with --id, because the run ID is derived from the flow");
   if ((s->limit_count || s->share.ptr) && s->args.execution_id.ptr)
-    return cli_usage(cli, "--limit and --share cannot be combined with --id; set limits and share "
-                          "in --policy instead");
+    return cli_usage(cli,
+                     "--limit and --share cannot be combined with --id; set limits and share "
+                     "in --policy instead");
   if (s->has_unique && (s->args.execution_id.ptr || !s->args.idempotency_key.len))
-    return cli_usage(cli, "--on-conflict, --unique-until, --debounce and --max-wait need --key, "
-                          "and cannot be combined with --id");
+    return cli_usage(cli,
+                     "--on-conflict, --unique-until, --debounce and --max-wait need --key, "
+                     "and cannot be combined with --id");
   s->args.execution_kind = ff_text(args->words[0]);
   return input ? take_option(cli, s, PAYLOAD, args->words[1]) : CLI_OK;
 }
@@ -312,36 +342,38 @@ const struct cli_verb cli_verb_submit = {
     .name = "submit",
     .summary = "submit a run of a task and print its ID",
     .usage = "submit TASK [DATA] [OPTIONS]",
-    .examples = "ff submit resize '{\"id\":7}'\n"
-                "ff submit import --payload @rows.csv --key import-2025-11-21\n"
-                "ff submit reindex '{\"doc\":7}' --key doc-7 --debounce 30s --max-wait 5m\n"
-                "ff submit send-code '{\"user\":7}' --expires 5m\n"
-                "ff submit report --delay 10m --policy '{\"retry_policy\":{\"max_retries\":5}}'",
-    .notes = "DATA is the run's input, the same as --payload. Without --queue, the run goes\n"
-             "to the workers that handle TASK.\n"
-             "\n"
-             "A failed attempt is not retried unless the run has a retry policy. A policy is\n"
-             "a JSON object, described in doc/reference/policies.md:\n"
-             "\n"
-             "  {\"retry_policy\": {\"max_retries\": 5},\n"
-             "   \"timeout_policy\": {\"attempt_timeout_ms\": 60000},\n"
-             "   \"routing_requirements\": {\"required_capabilities\": [\"gpu\"]}}\n"
-             "\n"
-             "--key makes submitting idempotent. If you submit the same task with the same\n"
-             "key again, in any queue, ff prints the ID of the first run. With --flow or\n"
-             "--id, the key is shared by all tasks in the partition of that ID.\n"
-             "\n"
-             "--on-conflict replace cancels the unfinished run that has the key and submits\n"
-             "a new one, and reject fails with duplicate_run. --unique-until releases the key\n"
-             "when the run has started or finished, or a duration after it was submitted.\n"
-             "With resolved, a failed run holds the key until it is dismissed or deleted.\n"
-             "\n"
-             "With --debounce, each submission replaces the run's input and restarts its\n"
-             "delay, until the run starts. The next submission then creates a new run.\n"
-             "\n"
-             "WHEN is a duration from now (10s), milliseconds since the Unix epoch\n"
-             "(@1700000000000) or an RFC 3339 time (2027-03-28T01:00:00Z). The duration of\n"
-             "--expires counts from when the run is due.",
+    .examples =
+        "ff submit resize '{\"id\":7}'\n"
+        "ff submit import --payload @rows.csv --key import-2025-11-21\n"
+        "ff submit reindex '{\"doc\":7}' --key doc-7 --debounce 30s --max-wait 5m\n"
+        "ff submit send-code '{\"user\":7}' --expires 5m\n"
+        "ff submit report --delay 10m --policy '{\"retry_policy\":{\"max_retries\":5}}'",
+    .notes =
+        "DATA is the run's input, the same as --payload. Without --queue, the run goes\n"
+        "to the workers that handle TASK.\n"
+        "\n"
+        "A failed attempt is not retried unless the run has a retry policy. A policy is\n"
+        "a JSON object, described in doc/reference/policies.md:\n"
+        "\n"
+        "  {\"retry_policy\": {\"max_retries\": 5},\n"
+        "   \"timeout_policy\": {\"attempt_timeout_ms\": 60000},\n"
+        "   \"routing_requirements\": {\"required_capabilities\": [\"gpu\"]}}\n"
+        "\n"
+        "--key makes submitting idempotent. If you submit the same task with the same\n"
+        "key again, in any queue, ff prints the ID of the first run. With --flow or\n"
+        "--id, the key is shared by all tasks in the partition of that ID.\n"
+        "\n"
+        "--on-conflict replace cancels the unfinished run that has the key and submits\n"
+        "a new one, and reject fails with duplicate_run. --unique-until releases the key\n"
+        "when the run has started or finished, or a duration after it was submitted.\n"
+        "With resolved, a failed run holds the key until it is dismissed or deleted.\n"
+        "\n"
+        "With --debounce, each submission replaces the run's input and restarts its\n"
+        "delay, until the run starts. The next submission then creates a new run.\n"
+        "\n"
+        "WHEN is a duration from now (10s), milliseconds since the Unix epoch\n"
+        "(@1700000000000) or an RFC 3339 time (2027-03-28T01:00:00Z). The duration of\n"
+        "--expires counts from when the run is due.",
     .options = options,
     .run = run,
 };

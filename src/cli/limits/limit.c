@@ -78,39 +78,38 @@ static int set(const struct cli_request *r) {
   return code;
 }
 
-/* The engine merges the bounds. The reads here serve only the messages. */
+static void show_limit(const char *label, const struct ff_limit *limit) {
+  struct wishes bounds = {.running = limit->max_running, .open = limit->max_open};
+  cli_str(limit->per, bounds.per, sizeof(bounds.per));
+  show_bounds(label, &bounds);
+}
+
 static int update(const struct cli_request *r) {
-  struct cli *cli = r->cli;
   const struct wishes *w = r->options;
-  struct wishes old, now;
-  struct ff_str kept[EACH];
+  struct ff_str removed[EACH];
   char name[256];
-  struct ff_set_limit_args call = set_args(name_of(r->words[0], w, name), w);
-  if (!w->given)
-    return cli_usage(cli, "limit update requires at least one of --running, --open and --per");
-  int code = read_bounds(cli, name, &old);
-  if (code != CLI_OK) return code;
-  if (!has_bounds(&old))
-    return cli_error(CLI_MISSING, "limit %s is not defined; use `ff limit set`", name);
-  const bool had[EACH] = {[RUNNING] = old.running, [OPEN] = old.open, [PER] = old.per[0]};
-  bool any_remains = has_bounds(w);
-  call.keep_bounds.items = kept;
-  for (int i = 0; i < EACH; i++) {
-    if (w->given & 1U << i) continue;
-    kept[call.keep_bounds.count++] = ff_text(options[i].name);
-    any_remains |= had[i];
-  }
-  if (!any_remains) return cli_usage(cli, "this would remove every bound; use `ff limit delete`");
-  struct ff_set_limit_result result;
+  struct ff_edit_limit_args call =
+      *FF_WITH(edit_limit, .limit = ff_text(name_of(r->words[0], w, name)),
+               .has_running = w->running, .running = (uint32_t)w->running, .has_open = w->open,
+               .open = (uint32_t)w->open, .per = ff_text(w->per), .remove = {removed, 0});
+  struct ff_edit_limit_result result;
   struct ff_error error = {0};
-  if (ff_set_limit(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, name, &error);
+  if (!w->given)
+    return cli_usage(r->cli, "limit update requires at least one of --running, --open and --per");
+  for (int i = 0; i < EACH; i++)
+    if (w->removed & 1U << i) removed[call.remove.count++] = ff_text(options[i].name);
+  if (ff_edit_limit(r->cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(r->cli, name, &error);
   bool unchanged = result.outcome == reply.if_outcome;
-  cli_print_outcome(cli, "set_limit", &result, name,
+  /* The JSON is only the outcome, as for `set` and `delete`. */
+  cli_print_outcome(r->cli, result.outcome == FF_outcome_deleted ? "delete_limit" : "set_limit",
+                    &(struct ff_set_limit_result){.outcome = result.outcome}, name,
                     unchanged ? reply.then : ff_word(FF_WORD_outcome, result.outcome));
+  if (r->cli->format == CLI_TABLE) {
+    show_limit("before", &result.before);
+    show_limit("after", &result.after);
+  }
   ff_clear(&result);
-  if (cli->format == CLI_TABLE && read_bounds(cli, name, &now) == CLI_OK)
-    show_bounds("before", &old), show_bounds("after", &now);
   return CLI_OK;
 }
 

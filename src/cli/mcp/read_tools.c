@@ -17,47 +17,23 @@ static enum ff_rc reject_missing_run(struct mcp_call *call) {
                      TEXT_ARG(mcp_string(call, "run")));
 }
 
-static enum ff_rc find_by_key(struct mcp_call *call, struct ff_str key, size_t *matches) {
-  struct ff_find_executions_args args = FF_ARGS(find_executions);
-  struct ff_find_executions_result found;
-  args.idempotency_key = key;
-  args.execution_kind = mcp_string(call, "task");
-  args.namespace_ = call->server->namespace_;
-  TRY(ff_find_executions(call->engine, &args, &found, &call->error));
-  *matches = found.execution_ids.count;
-  if (*matches) call->run_id = arena_text(call->arena, found.execution_ids.items[0]);
-  ff_clear(&found);
-  return FF_OK;
-}
-
-static enum ff_rc find_by_prefix(struct mcp_call *call, struct ff_str prefix, size_t *matches) {
-  struct ff_query_executions_args args = FF_ARGS(query_executions);
-  struct ff_query_executions_result found;
-  args.id_prefix = prefix;
-  args.execution_kind = mcp_string(call, "task");
-  args.namespace_ = call->server->namespace_;
-  args.limit = 2;
-  TRY(ff_query_executions(call->engine, &args, &found, &call->error));
-  *matches = found.executions.count;
-  if (*matches)
-    call->run_id = arena_text(call->arena, ff_text(found.executions.items[0].execution_id.text));
+static enum ff_rc resolve_run(struct mcp_call *call, struct ff_str name, struct ff_str task,
+                              struct ff_str *id) {
+  struct ff_resolve_run_args args = *FF_WITH(resolve_run, .run = name, .execution_kind = task,
+                                             .namespace_ = call->server->namespace_);
+  struct ff_resolve_run_result found;
+  TRY(ff_resolve_run(call->engine, &args, &found, &call->error));
+  *id = arena_text(call->arena, ff_text(found.execution_id.text));
   ff_clear(&found);
   return FF_OK;
 }
 
 enum ff_rc mcp_find_run(struct mcp_call *call, struct ff_str name) {
   struct exec_id id;
-  size_t matches = 0;
-  if (exec_id_parse(name, "run", UINT16_MAX + 1, &id, NULL) == FF_OK) {
-    call->run_id = name;
-    return FF_OK;
-  }
-  TRY(find_by_key(call, name, &matches));
-  if (!matches) TRY(find_by_prefix(call, name, &matches));
-  if (matches < 2) return matches ? FF_OK : reject_missing_run(call);
-  return error_field(&call->error, FF_CODE_invalid_input, "run",
-                     "several runs match `" TEXT_FMT "`; pass `task`, or the whole ID",
-                     TEXT_ARG(name));
+  call->run_id = name;
+  if (exec_id_parse(name, "run", UINT16_MAX + 1, &id, NULL) == FF_OK) return FF_OK;
+  enum ff_rc rc = resolve_run(call, name, mcp_string(call, "task"), &call->run_id);
+  return rc == FF_NOT_FOUND ? reject_missing_run(call) : rc;
 }
 
 /* ---- one run ---- */
@@ -176,6 +152,7 @@ enum ff_rc mcp_preview_retry(struct mcp_call *call) {
   args.failed_steps = retry->failed_steps;
   args.reject_completed = retry->reject_completed;
   args.reject_unwanted = retry->reject_unwanted;
+  args.completed_at = retry->completed_at;
   TRY(ff_preview_retry(call->engine, &args, &preview, &call->error));
   limit_count(&preview.runs.count, call->page, &preview.more);
   struct ff_planned_run *runs =
@@ -259,6 +236,8 @@ enum ff_rc mcp_search_runs(struct mcp_call *call) {
   struct buffer json;
   filter.namespace_ = call->server->namespace_;
   filter.limit = call->page;
+  if (run_parent_to_resolve(&filter).len)
+    TRY(resolve_run(call, filter.parent, text_of(NULL, 0), &filter.parent));
   if (filter.search.len) TRY(add_search_hits(call, &filter));
   TRY(ff_query_executions(call->engine, &filter, &page, &call->error));
   drop_stack_traces(&page, call->arena);

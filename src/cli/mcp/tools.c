@@ -50,7 +50,7 @@ static const struct mcp_tool tools[] = {
       {"queue", MCP_STRING, "Name of the queue."},
       {"key", MCP_STRING, "The key that the run was submitted with."},
       {"tag", MCP_STRING, "A tag, as KEY=VALUE."},
-      {"parent", MCP_STRING, "ID of the parent run, or `none` for runs without a parent."},
+      {"parent", MCP_STRING, "ID or key of the parent run, or `none` for runs without a parent."},
       {"error_type", MCP_STRING, "Type of the original error, such as KeyError."},
       TIME("created_from", "Selects runs created at or after this time"),
       TIME("created_to", "Selects runs created before this time"),
@@ -113,21 +113,30 @@ static const struct mcp_tool tools[] = {
       {"key", MCP_STRING, "Idempotency key. A second signal with the same key is ignored."}}},
     {"approve_run", "Approve or reject",
      "Answers an approval that a run is waiting for. The answer cannot be undone. Approvals are "
-     "meant for people, so call this only if the user has made the decision.",
-     MCP_DESTROYS, false, ROUTE(approve), 0, RUN_AND_WHY, mcp_approve_run,
+     "meant for people, so call this only if the user has made the decision. Pass the `name`, `key` "
+     "and `asked_at` of the approval that the user saw, so that no later question gets the answer.",
+     MCP_DESTROYS, false, ROUTE(approve), 0, FIELD("outcome", "string") "," RUN_AND_WHY,
+     mcp_approve_run,
      {WHICH_RUN, {"name", MCP_STRING, "Name of the approval. Required if several are pending."},
+      {"key", MCP_STRING, "The approval's `key`, if it has one."},
+      TIME("asked_at", "The approval's `asked_at`"),
       {"reject", MCP_BOOLEAN, "Set to true to reject instead of approving."},
       {"comment", MCP_STRING, "Up to 1 KiB of text, shown with the step."}}},
     {"cancel_run", "Cancel a run",
      "Cancels an unfinished run and its attached children. Completed steps are not undone.",
      MCP_DESTROYS, true, ROUTE(cancel), 0, RUN_AND_WHY, mcp_cancel_run,
      {WHICH_RUN, {"reason", MCP_STRING, "Shown with the run."},
+      {"status", MCP_STRING, "Cancels only if the run still has this status, such as queued."},
       {"ask", MCP_BOOLEAN, "Set to true to let the task clean up before it finishes."}}},
     {"retry_run", "Retry a run",
      "Retries an unsuccessful run, reusing its completed steps. Steps that run again repeat their "
      "side effects, so call preview_retry first. The result includes the same preview.",
      MCP_DESTROYS, false, ROUTE(retry), 10, PREVIEW "," RUN_AND_WHY,
-     mcp_retry_run, {WHICH_RUN, RETRY_OPTIONS}},
+     mcp_retry_run,
+     {WHICH_RUN, RETRY_OPTIONS,
+      {"finished_at", MCP_INTEGER,
+       "The run's `finished_at` from describe_run or search_runs. The call fails if the run has "
+       "finished again since.", REQUIRED, 1, INT64_C(1) << 53}}},
 };
 // clang-format on
 

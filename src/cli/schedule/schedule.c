@@ -35,7 +35,8 @@ enum {
   FORCE,
   COUNT,
   TASK,
-  NAME
+  NAME,
+  CRON
 };
 static const struct cli_option options[] = {
     [ZONE] = {"zone", 0, "ZONE", "time zone, such as Europe/Berlin (default: UTC)"},
@@ -45,14 +46,15 @@ static const struct cli_option options[] = {
     [TAG] = {"tag", 't', "KEY=VALUE", "put: tag each run; can be repeated"},
     [PRIORITY] = {"priority", 0, "N", "put: 0 to 9000; higher priorities start first"},
     [MISSED] = {"missed", 0, "WHICH",
-                "put: catch up after downtime: latest (default), all or "
+                "put, edit: catch up after downtime: latest (default), all or "
                 "none"},
     [OVERLAP] = {"overlap", 0, "HOW",
-                 "put: if a run is unfinished: skip (default), queue, allow or cancel"},
+                 "put, edit: if a run is unfinished: skip (default), queue, allow or cancel"},
     [DYNAMIC] = {"dynamic", 0, NULL, "put: create a dynamic schedule, as app.schedule does"},
-    [START_AT] = {"start-at", 0, "WHEN", "put: fire no earlier than this time"},
-    [END_AT] = {"end-at", 0, "WHEN", "put: fire no later than this time"},
-    [JITTER] = {"jitter", 0, "DURATION", "put: delay each run by a varying amount up to this"},
+    [START_AT] = {"start-at", 0, "WHEN", "put, edit: fire no earlier than this time"},
+    [END_AT] = {"end-at", 0, "WHEN", "put, edit: fire no later than this time"},
+    [JITTER] = {"jitter", 0, "DURATION",
+                "put, edit: delay each run by a varying amount up to this"},
     [NOTE] = {"note", 0, "TEXT", "pause: the reason to record"},
     [MAKE_UP] = {"make-up", 0, NULL, "resume: also start the runs missed while paused"},
     [FROM] = {"from", 0, "WHEN", "next, backfill: the start time"},
@@ -61,6 +63,7 @@ static const struct cli_option options[] = {
     [COUNT] = {"count", 'n', "N", "next: number of times to show (default: 5)"},
     [TASK] = {"task", 0, "TASK", "list: only this task; apply: read FILE as its crontab"},
     [NAME] = {"name", 0, "NAME", "apply: identify the crontab by this name instead of its path"},
+    [CRON] = {"cron", 0, "EXPRESSION", "edit: the new cron expression or interval"},
     {NULL, 0, NULL, NULL},
 };
 
@@ -77,7 +80,7 @@ struct wishes {
   int64_t from_ms, until_ms, count; /* 0 = not given */
 };
 
-/* ---- put, delete ---- */
+/* ---- put, edit, delete ---- */
 
 int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args) {
   struct ff_error error = {0};
@@ -96,14 +99,46 @@ int cli_schedule_put(struct cli *cli, const struct ff_put_schedule_args *args) {
   return CLI_OK;
 }
 
+static void make_bounds_absolute(struct wishes *w) {
+  if (w->lengths & WITH(START_AT)) w->put.start_at += cli_now_ms();
+  if (w->lengths & WITH(END_AT)) w->put.end_at += cli_now_ms();
+}
+
 static int put(struct cli *cli, char **words, struct wishes *w) {
   w->put.name = ff_text(words[0]);
   w->put.expression = ff_text(words[1]);
   w->put.execution_kind = ff_text(words[2]);
   w->put.tags = (struct ff_pairs){w->tags.items, w->tags.count};
-  if (w->lengths & WITH(START_AT)) w->put.start_at += cli_now_ms();
-  if (w->lengths & WITH(END_AT)) w->put.end_at += cli_now_ms();
+  make_bounds_absolute(w);
   return cli_schedule_put(cli, &w->put);
+}
+
+static int edit(struct cli *cli, char **words, struct wishes *w) {
+  const struct ff_put_schedule_args *given = &w->put;
+  struct ff_edit_schedule_result result;
+  struct ff_error error = {0};
+  char text[80];
+  char at[32];
+  if (!w->given) return cli_usage(cli, "schedule edit expects an option, such as --cron or --zone");
+  make_bounds_absolute(w);
+  struct ff_edit_schedule_args call =
+      *FF_WITH(edit_schedule, .namespace_ = given->namespace_, .name = ff_text(words[0]),
+               .expression = given->expression, .zone = given->zone,
+               .has_start_at = w->given & WITH(START_AT), .start_at = given->start_at,
+               .has_end_at = w->given & WITH(END_AT), .end_at = given->end_at,
+               .has_jitter_ms = w->given & WITH(JITTER), .jitter_ms = given->jitter_ms);
+  if (w->given & WITH(MISSED))
+    call.missed = ff_text(ff_word(FF_WORD_schedule_missed, given->missed));
+  if (w->given & WITH(OVERLAP))
+    call.overlap = ff_text(ff_word(FF_WORD_schedule_overlap, given->overlap));
+  if (ff_edit_schedule(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, words[0], &error);
+  snprintf(text, sizeof(text), "%s, %s%s",
+           result.outcome == FF_outcome_updated ? "changed" : "unchanged",
+           result.next_at ? "next at " : "ended", cli_time_text(result.next_at, at));
+  cli_print_outcome(cli, "edit_schedule", &result, words[0], text);
+  ff_clear(&result);
+  return CLI_OK;
 }
 
 int cli_schedule_delete(struct cli *cli, struct ff_str namespace_, const char *name) {
@@ -297,6 +332,9 @@ static const struct action {
 } actions[] = {
     {"next", EXPRESSION, 1, NO_STORE, next, WITH(ZONE) | WITH(FROM) | WITH(COUNT)},
     {"put", "NAME " EXPRESSION " TASK", 3, WRITES, put, WITH(JITTER + 1) - 1},
+    {"edit", "NAME", 1, WRITES, edit,
+     WITH(CRON) | WITH(ZONE) | WITH(START_AT) | WITH(END_AT) | WITH(JITTER) | WITH(MISSED) |
+         WITH(OVERLAP)},
     {"list", "no arguments", 0, READS, list, WITH(TASK)},
     {"get", "NAME", 1, READS, get, 0},
     {"pause", "NAME", 1, WRITES, run_pause, WITH(NOTE)},
@@ -337,6 +375,8 @@ static int take_word(struct cli *cli, int option, const char *value, uint8_t *ou
 
 static int take_time(struct cli *cli, struct wishes *w, int option, const char *value,
                      int64_t *out) {
+  *out = 0;
+  if ((option == START_AT || option == END_AT) && strcmp(value, "none") == 0) return CLI_OK;
   w->lengths |= WITH(option);
   if (cli_parse_duration(value, out)) return CLI_OK;
   w->lengths &= ~WITH(option);
@@ -365,6 +405,7 @@ static int parse_option(struct cli *cli, struct wishes *w, int option, const cha
   w->given |= WITH(option);
   switch (option) {
     case ZONE: w->put.zone = ff_text(value); return CLI_OK;
+    case CRON: w->put.expression = ff_text(value); return CLI_OK;
     case LANE: w->put.lane_id = ff_text(value); return CLI_OK;
     case PAYLOAD:
     case POLICY: return take_data(cli, w, option, value);
@@ -427,6 +468,7 @@ const struct cli_verb cli_verb_schedule = {
     .summary = "run tasks on a cron schedule or at an interval",
     .usage =
         "schedule put NAME 'EXPRESSION' TASK [--zone ZONE] [--queue QUEUE] …\n"
+        "       | edit NAME [--cron 'EXPRESSION'] [--zone ZONE] [--end-at WHEN] …\n"
         "       | list | get NAME | pause NAME | resume NAME [--make-up] | run NAME\n"
         "       | backfill NAME --from WHEN [--until WHEN] [--force] | delete NAME\n"
         "       | apply FILE [--task TASK] | next 'EXPRESSION' [--zone ZONE] [--from WHEN] [-n "
@@ -434,6 +476,7 @@ const struct cli_verb cli_verb_schedule = {
     .examples =
         "ff schedule put report '30 2 * * *' report --zone Europe/Berlin\n"
         "ff schedule put sync 'every 90s' sync --overlap queue --payload '{\"full\":false}'\n"
+        "ff schedule edit report --cron '0 3 * * *'\n"
         "ff schedule pause report --note 'until the disk is replaced'\n"
         "ff schedule resume report --make-up\n"
         "ff schedule next '0 9 * * mon-fri' --zone America/New_York -n 10",
@@ -448,6 +491,9 @@ const struct cli_verb cli_verb_schedule = {
         "WHEN is a time (2027-03-28T00:00:30Z or @MILLISECONDS) or a duration such as 2h,\n"
         "which means \"from now\" for put and next, and \"ago\" for backfill.\n"
         "\n"
+        "put replaces the whole definition, and edit changes only the options that you\n"
+        "pass. To remove a date, use edit with --start-at none or --end-at none.\n"
+        "\n"
         "next previews an expression without opening a store. run starts a run now, even if\n"
         "the schedule is paused. apply creates and updates the schedules in a YAML or JSON\n"
         "file, and deletes the schedules that were removed from that file.\n"
@@ -458,6 +504,6 @@ const struct cli_verb cli_verb_schedule = {
         "`ff work cron -- sh` runs the commands. Name the time zone with --zone or\n"
         "CRON_TZ. Set --name if the file's path can change. See doc/guides/shell-jobs.md.",
     .options = options,
-    .words = "put list get pause resume run backfill delete apply next",
+    .words = "put edit list get pause resume run backfill delete apply next",
     .run = run_schedule,
 };

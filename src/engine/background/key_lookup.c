@@ -12,6 +12,7 @@ bool key_lookup_has_missed(const struct engine *e, enum op_id op, const void *ar
   if (e->config.backend != FF_backend_postgres || !e->due->scanners_started ||
       !engine_scans(e, SCANNER_SUBMISSIONS))
     return false;
+  if (!result) return op == OP_resolve_run;
   /* An SDK tries the ID first. The key could still find the run that has just released it. */
   if (op == OP_describe_run)
     return ((const struct ff_describe_run_result *)result)->outcome == FF_outcome_none;

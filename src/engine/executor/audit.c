@@ -16,12 +16,17 @@ static void mark_request(struct call *call, struct request *request, enum op_id 
   request->audit = action;
 }
 
+/* Home has only an inactive copy of a schedule, so the schedule's shard stores the entry. */
+static bool is_recorded_by_shard(const struct engine *e, enum op_id op) {
+  bool changes_schedule = op == OP_put_schedule || op == OP_edit_schedule ||
+                          op == OP_delete_schedule || op == OP_pause_schedule ||
+                          op == OP_resume_schedule;
+  return changes_schedule && config_is_home(&e->config);
+}
+
 void audit_mark_requests(const struct engine *e, struct call *call) {
   if (!audit_applies(call->op, call->args, e->config.audits_submissions)) return;
-  /* Home has only an inactive copy of a schedule, so the schedule's shard stores the entry. */
-  bool changes_schedule = call->op == OP_put_schedule || call->op == OP_delete_schedule ||
-                          call->op == OP_pause_schedule || call->op == OP_resume_schedule;
-  if (changes_schedule && config_is_home(&e->config)) return;
+  if (is_recorded_by_shard(e, call->op)) return;
   for (uint32_t i = 0; i < call->request_count; i++) {
     struct request *request = &call->requests[i];
     bool is_implicit = request->op == OP_register_lane && call->op != OP_register_lane;
@@ -40,7 +45,8 @@ enum ff_rc audit_run_direct(struct engine *e, enum op_id op, const void *args, v
   bool is_maintenance = op == OP_run_scanner || op == OP_prepare;
   arena_init(&arena);
   unrecorded = NULL;
-  if (!is_maintenance && audit_applies(op, args, e->config.audits_submissions)) {
+  if (!is_maintenance && !is_recorded_by_shard(e, op) &&
+      audit_applies(op, args, e->config.audits_submissions)) {
     audit_describe(op, args, &arena, &action);
     unrecorded = &action;
   }

@@ -30,10 +30,17 @@ struct composite {
   bool (*ahead)(struct engine *, const void *args);
   /* Returns true if it has taken over an asynchronous call, to run it on another thread. */
   bool (*hand_off)(struct engine *, struct call *);
-  /* If a successful read has missed something, `catch_up` runs and the read is repeated once. Only
-   * `catch_up` may block. */
+  /* If a read has missed something, `catch_up` runs and the read is repeated once. Only `catch_up`
+   * may block. `result` is NULL after FF_NOT_FOUND. */
   bool (*has_missed)(const struct engine *, enum op_id, const void *args, const void *result);
   void (*catch_up)(struct engine *);
 };
+
+static inline bool composite_has_missed(const struct composite *row, const struct engine *e,
+                                        enum op_id op, const void *args, enum ff_rc rc,
+                                        const void *result) {
+  if (!row->has_missed || (rc != FF_OK && rc != FF_NOT_FOUND)) return false;
+  return row->has_missed(e, op, args, rc == FF_OK ? result : NULL);
+}
 
 #endif

@@ -198,7 +198,7 @@ enum ff_rc read_call(struct engine *e, enum op_id op, const void *args, void *re
   void *view = arena_zalloc(&arena, info->result_size);
   enum ff_rc rc = read_step(e, op, args, view, &arena, error);
   const struct composite *row = &executor_of(e)->composites[op];
-  if (rc == FF_OK && row->has_missed && row->has_missed(e, op, args, view)) {
+  if (composite_has_missed(row, e, op, args, rc, view)) {
     row->catch_up(e);
     rc = read_step(e, op, args, view, &arena, error);
   }

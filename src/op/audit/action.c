@@ -97,8 +97,21 @@ static struct ff_str format_option(const struct ff_field *field, const void *val
 
 void audit_describe_item(enum op_id op, const struct ff_struct *fields, const void *item,
                          struct arena *arena, struct audit_action *out) {
-  /* signal_run is only send_signal followed by a read. */
-  *out = (struct audit_action){.op = op == OP_signal_run ? OP_send_signal : op};
+  /* An entry names the signal that was sent, whichever operation sent it. */
+  bool sends_signal = op == OP_signal_run || op == OP_answer_approval;
+  *out = (struct audit_action){.op = sends_signal ? OP_send_signal : op};
+  if (op == OP_answer_approval) {
+    const struct ff_answer_approval_args *answer = item;
+    audit_add_detail(out, "answer", ff_text(answer->reject ? "rejected" : "approved"));
+    add_text(out, "execution_id", answer->execution_id, arena);
+    add_text(out, "name", answer->name, arena);
+    return;
+  }
+  if (op == OP_deliver_approval_signal) {
+    struct ff_str name = ((const struct ff_deliver_approval_signal_args *)item)->signal_name;
+    if (text_equal_c(name, "approved")) audit_add_detail(out, "answer", TEXT_LIT("approved"));
+    if (text_equal_c(name, "rejected")) audit_add_detail(out, "answer", TEXT_LIT("rejected"));
+  }
   if (op == OP_send_signal) {
     const struct ff_send_signal_args *signal = item;
     if (signal->answer) audit_add_answer(out, signal->payload);
@@ -129,6 +142,11 @@ void audit_add_result(struct audit_action *action, const struct ff_struct *field
   const struct ff_field *outcome = values_field(fields, TEXT_LIT("outcome"));
   const struct ff_field *run = values_field(fields, TEXT_LIT("execution_id"));
   int word = outcome ? *(const uint8_t *)value_of(outcome, result) : FF_outcome_none;
+  if (fields == op_infos[OP_answer_approval].result) {
+    const struct ff_answer_approval_result *answered = result;
+    add_text(action, "name", answered->name, arena);
+    if (answered->signal_id.text[0]) action->op = OP_deliver_approval_signal;
+  }
   if (word != FF_outcome_none && word != FF_outcome_ok)
     audit_add_detail(action, "result", ff_text(ff_word(FF_WORD_outcome, word)));
   if (!run || run->type != FF_FIELD_ID || !uuid_is_nil(action->run.uuid)) return;

@@ -47,7 +47,8 @@ enum ff_rc audit_record(struct tx *tx, const struct audit_action *described, con
     TRY(tx_get_audit_entry(tx, &key, &staged));
     if (staged) return FF_OK;
   }
-  const struct op_info *info = &op_infos[action.op];
+  bool is_answer = tx->run->code == op_infos[OP_answer_approval].code;
+  const struct op_info *info = &op_infos[is_answer ? OP_answer_approval : action.op];
   /* The result of a composite's internal step has no field table. */
   if (result && tx->run->code == info->code) audit_add_result(&action, info->result, result, arena);
   if (action.op == OP_send_signal) add_staged_answer(tx, &action);
@@ -55,7 +56,7 @@ enum ff_rc audit_record(struct tx *tx, const struct audit_action *described, con
   struct audit_entry *entry = tx_insert_new_audit_entry(tx, &key);
   entry->recorded_at = tx_now(tx);
   entry->actor = tx_actor(tx);
-  entry->operation = ff_text(info->name);
+  entry->operation = ff_text(op_infos[action.op].name);
   entry->subject = audit_subject(&action, arena);
   entry->run_partition = action.run.partition;
   entry->run_id = action.run.uuid;

@@ -4,6 +4,7 @@
  * An edit writes the run's record, as a claim does, so a run starts either before the edit is rejected or with all of
  * its changes.
  */
+#include "base/json/json_scan.h"
 #include "flowfabric/control.h"
 #include "op/values/encrypted.h"
 #include "op/execution/expiry.h"
@@ -13,6 +14,7 @@
 #include "op/execution/task_and_queue.h"
 #include "op/step/phase.h"
 #include "op/task/inherit.h"
+#include "op/task/input_check.h"
 #include "op/task/limit_by.h"
 #include "op/task/run_settings.h"
 #include "op/values/value_types.h"
@@ -134,6 +136,16 @@ static bool is_encrypted(struct ff_bytes input) {
   return input.len && value_is_encrypted(text_of(input.ptr, input.len));
 }
 
+/* /v1/runs returns JSON without the white space around it. */
+static struct ff_str trim_json(struct ff_str text) {
+  struct ff_str value;
+  return text.len && json_scan_all(text, &value, NULL) ? value : text;
+}
+
+static bool is_same_input(struct ff_bytes stored, struct ff_str other) {
+  return text_equal(trim_json(text_of(stored.ptr, stored.len)), trim_json(other));
+}
+
 static enum ff_rc derive_limits_again(struct tx *tx, struct execution *x, struct ff_error *e) {
   const struct registered_task *task = NULL;
   struct ff_str previous = x->place;
@@ -168,6 +180,11 @@ static enum ff_rc change_input(struct tx *tx, struct execution *x, const struct 
   if (is_encrypted(previous) && !is_encrypted(a->input_payload))
     return error_field(e, FF_CODE_invalid_input, "input_payload",
                        "the run's input is encrypted; edit it with an SDK that has the key");
+  if (text_present(a->previous_input) && !is_same_input(previous, a->previous_input) &&
+      !is_same_input(previous, text_of(a->input_payload.ptr, a->input_payload.len)))
+    return error_set(e, FF_CODE_state_changed,
+                     "the run's input has been edited since you loaded it");
+  TRY(task_check_input(tx, x->execution_kind, a->definition, a->input_payload, e));
   TRY(task_remember_submitter(tx, x, e));
   TRY(execution_replace_input(tx, x, a->input_payload));
   x->payload_encoding = a->payload_encoding;

@@ -66,6 +66,6 @@ void limit_due_by(struct named_limit *, int64_t at);
 #define LIMIT_KEPT_IDLE_MS 60000
 bool limit_drop_if_unused(struct tx *, struct named_limit *staged);
 
-extern const struct op_code op_code_set_limit;
+extern const struct op_code op_code_set_limit, op_code_delete_limit;
 
 #endif

@@ -45,3 +45,19 @@ enum ff_rc run_throttled_by(struct tx *tx, const struct execution *x, struct ff_
   *limit = refusal.name;
   return rc;
 }
+
+enum ff_rc run_statuses_parse(struct ff_str list, const char *field, uint32_t *statuses,
+                              struct ff_error *e) {
+  TRY(text_check(list, field, NAME_MAX_BYTES, e));
+  for (size_t start = 0, end = 0; text_present(list) && start <= list.len; start = end + 1) {
+    for (end = start; end < list.len && list.ptr[end] != ',';) end++;
+    struct ff_str word = text_of(list.ptr + start, end - start);
+    int status = ff_word_parse(FF_WORD_run_status, word);
+    if (status <= FF_run_status_none)
+      return error_field(e, FF_CODE_invalid_input, field,
+                         "unknown status `" TEXT_FMT "`; use a status such as queued or running",
+                         TEXT_ARG(word));
+    *statuses |= UINT32_C(1) << status;
+  }
+  return FF_OK;
+}

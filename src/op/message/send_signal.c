@@ -17,6 +17,14 @@
 enum { PAYLOAD_MAX_BYTES = 65536, WORD_MAX_BYTES = 256, MAIL_MAX = 10000 };
 enum { COMMENT_MAX_BYTES = 1024, OPEN_WAITS_EXPECTED = 4 };
 
+enum ff_rc signal_check_texts(const struct ff_send_signal_args *a, struct ff_error *e) {
+  TRY(text_check(a->name, "name", STEP_NAME_MAX_BYTES, e));
+  TRY(encoding_check(a->payload_encoding, "payload_encoding", e));
+  TRY(text_check(a->sender, "sender", WORD_MAX_BYTES, e));
+  TRY(text_check(a->comment, "comment", COMMENT_MAX_BYTES, e));
+  return text_check(a->idempotency_key, "idempotency_key", WORD_MAX_BYTES, e);
+}
+
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
   const struct ff_send_signal_args *a = args;
@@ -24,11 +32,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
   if (!text_nonempty(a->name))
     return error_field(e, FF_CODE_invalid_input, "name", "must not be empty");
-  TRY(text_check(a->name, "name", STEP_NAME_MAX_BYTES, e));
-  TRY(encoding_check(a->payload_encoding, "payload_encoding", e));
-  TRY(text_check(a->sender, "sender", WORD_MAX_BYTES, e));
-  TRY(text_check(a->comment, "comment", COMMENT_MAX_BYTES, e));
-  TRY(text_check(a->idempotency_key, "idempotency_key", WORD_MAX_BYTES, e));
+  TRY(signal_check_texts(a, e));
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
   return error_field(e, FF_CODE_invalid_input, "payload",
                      "%zu bytes exceeds the limit of %d; store the data elsewhere and send a "
@@ -36,11 +40,13 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
                      a->payload.len, PAYLOAD_MAX_BYTES);
 }
 
-static enum ff_rc remembered(struct tx *tx, const struct execution *x, struct ff_str key,
-                             const struct sent_key **out) {
+enum ff_rc signal_was_sent(struct tx *tx, const struct execution *x, struct ff_str key,
+                           bool *was_sent) {
   struct sent_key at = {.partition = x->partition, .execution_id = x->id, .idempotency_key = key};
-  *out = NULL;
-  return text_nonempty(key) ? tx_get_sent_key(tx, &at, out) : FF_OK;
+  const struct sent_key *sent = NULL;
+  if (text_nonempty(key)) TRY(tx_get_sent_key(tx, &at, &sent));
+  *was_sent = sent != NULL;
+  return FF_OK;
 }
 
 static void remember(struct tx *tx, const struct execution *x, struct ff_str key) {
@@ -76,17 +82,36 @@ static enum ff_rc audit_answer(struct tx *tx, struct exec_id run, struct ff_str 
   return audit_record(tx, &answer, NULL);
 }
 
+enum ff_rc signal_reject_closed_question(struct ff_error *e) {
+  return error_set(e, FF_CODE_waitpoint_closed,
+                   "this approval is no longer pending; it was already answered or has timed out");
+}
+
+/* Loads the question again, because a timer or a cancellation in this transaction may have ended it. An untracked run
+ * listens to one wait only, and its other waits read their signals from the mailbox. */
+static enum ff_rc select_question(struct tx *tx, const struct execution *x,
+                                  const struct step *question, const struct step **listener,
+                                  struct ff_error *e) {
+  const struct step *current = NULL;
+  TRY(tx_get_step(tx, question, &current));
+  if (!current || current->state != FF_step_state_waiting) return signal_reject_closed_question(e);
+  if (x->steps_tracked) *listener = current;
+  if (!*listener || *listener == current) return FF_OK;
+  return error_set(e, FF_CODE_target_not_signalable,
+                   "another approval of the run has the same signal; answer that one first");
+}
+
 enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_signal_args *a,
                        struct signal_origin origin, struct ff_send_signal_result *r,
                        struct ff_error *e) {
   bool starts_run = origin.starts_run;
   const struct execution *read = NULL;
-  const struct sent_key *before = NULL;
+  bool is_repeat = false;
   const struct step *awaited = NULL;
   TRY(execution_load(tx, id, &read, e));
-  TRY(remembered(tx, read, a->idempotency_key, &before));
+  TRY(signal_was_sent(tx, read, a->idempotency_key, &is_repeat));
   r->outcome = FF_outcome_duplicate;
-  if (before) return FF_OK;
+  if (is_repeat) return FF_OK;
   if (!starts_run && !origin.moved) TRY(cancel_on_apply_pending(tx, &read));
   /* A finished run gets a signal with start only if it still holds its key, for its retry. */
   bool is_finished = read->lifecycle_phase == FF_lifecycle_phase_terminal;
@@ -94,6 +119,7 @@ enum ff_rc signal_send(struct tx *tx, struct exec_id id, const struct ff_send_si
     return error_set(e, FF_CODE_target_not_signalable, "the run has already finished");
   TRY(steps_fire_due_timers(tx, &read));
   if (!is_finished) TRY(step_find_listener(tx, read, a->name, &awaited));
+  if (origin.question) TRY(select_question(tx, read, origin.question, &awaited, e));
   if (awaited && origin.moved && step_has_approvers(awaited)) awaited = NULL;
   if (awaited) TRY(approvers_authorize(tx, awaited, e));
   bool is_held = false;

@@ -6,7 +6,7 @@
  */
 #include "op/access/access.h"
 #include "op/create/submission.h"
-#include "op/query/run_filter.h"
+#include "op/query/find_executions.h"
 #include "op/step/dismissal.h"
 
 enum { KINDS_MAX = 1000, KINDS_EXPECTED = 4, KEY_MAX_BYTES = 256 };
@@ -148,18 +148,24 @@ enum ff_rc key_find_runs(struct tx *tx, const struct ff_find_executions_args *a,
   return FF_OK;
 }
 
+/* A caller would mistake the previous run for the one that its transaction has submitted. */
+enum ff_rc key_find_current_runs(struct tx *tx, const struct ff_find_executions_args *a,
+                                 struct run_candidates *out) {
+  bool is_previous = false;
+  TRY(key_find_runs(tx, a, out));
+  if (out->count == 1 && a->execution_kind.len)
+    TRY(submission_follows(tx, out->items[0], &is_previous));
+  if (is_previous) out->count = 0;
+  return FF_OK;
+}
+
 static enum ff_rc find_run(struct tx *tx, const void *args, const void *prep, void *result,
                            struct ff_error *e) {
   struct ff_find_executions_result *r = result;
   struct arena *arena = tx_arena(tx);
   struct run_candidates f;
   (void)prep, (void)e;
-  TRY(key_find_runs(tx, args, &f));
-  /* The SDKs of fbc84f8a would take the previous run for the one that their transaction has submitted. */
-  bool is_previous = false;
-  if (f.count == 1 && ((const struct ff_find_executions_args *)args)->execution_kind.len)
-    TRY(submission_follows(tx, f.items[0], &is_previous));
-  if (is_previous) f.count = 0;
+  TRY(key_find_current_runs(tx, args, &f));
   struct ff_str *ids = ARENA_ARRAY(arena, struct ff_str, f.count + 1);
   for (uint32_t i = 0; i < f.count; i++) ids[i] = execution_id_text(f.items[i], arena);
   r->execution_ids = (struct ff_strs){ids, f.count};

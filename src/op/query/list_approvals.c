@@ -4,6 +4,7 @@
 #include "op/access/access.h"
 #include "op/values/encrypted.h"
 #include "op/query/approval_cursor.h"
+#include "op/signal/approval.h"
 #include "op/step/approvers.h"
 
 #include <stdlib.h>
@@ -116,12 +117,10 @@ static struct ff_approval *add_waitpoint(struct listing *l, const struct executi
   struct ff_approval *item = add(l, x);
   struct ff_pairs tags = tags_decode(tx_arena(l->tx), x->tags);
   struct ff_bytes input = {NULL, 0};
-  item->name = TEXT_LIT("approval");
-  for (size_t i = 0; i < tags.count; i++) {
-    if (!text_equal_c(tags.items[i].key, "flow.step")) continue;
-    item->name = tags.items[i].value;
-    tx_note(view_payload(l->tx, x, &input), &l->worst);
-  }
+  item->name = approval_name_at_waitpoint(tx_arena(l->tx), x);
+  for (size_t i = 0; i < tags.count; i++)
+    if (text_equal_c(tags.items[i].key, "flow.step"))
+      tx_note(view_payload(l->tx, x, &input), &l->worst);
   struct ff_str question = text_of(input.ptr, input.len);
   if (question.len <= QUESTION_MAX_BYTES && text_is_utf8(question)) item->question = question;
   return item;

@@ -26,6 +26,9 @@ static enum ff_rc dismiss_run(struct tx *tx, const void *args, const void *prep,
     return error_set(e, FF_CODE_execution_not_eligible,
                      "only an unsuccessful run can be dismissed, and this run %s",
                      read->terminal_outcome ? "has completed" : "is unfinished; cancel it first");
+  if (a->completed_at && read->replay_count && read->completed_at > a->completed_at)
+    return error_set(e, FF_CODE_state_changed,
+                     "the run has been retried and has finished again since it was selected");
   r->outcome = FF_outcome_marked;
   TRY(incomplete_undo_dismiss(tx, read));
   if (read->dismissal == FF_dismissal_manual) return FF_OK;

@@ -59,9 +59,28 @@ const struct op_code op_code_resume_schedule = {sizeof(struct schedule), schedul
 
 /* ---- run_schedule ---- */
 
+struct now_prep {
+  struct schedule key; /* first, for schedule_declare */
+  struct uuid run_id;  /* nil without a request ID */
+};
+
+static enum ff_rc now_prepare(const struct op_config *config, const void *args, void *prep,
+                              struct arena *arena, struct ff_error *e) {
+  const struct ff_run_schedule_args *a = args;
+  struct now_prep *p = prep;
+  struct uuid request;
+  TRY(schedule_prepare(config, args, &p->key, arena, e));
+  if (!a->request_id.len) return FF_OK;
+  if (!uuid_parse(a->request_id, &request) || request.b[6] >> 4 != 7)
+    return error_field(e, FF_CODE_invalid_input, "request_id", "must be a version 7 UUID");
+  p->run_id = schedule_requested_run_id(&p->key, request);
+  return FF_OK;
+}
+
 /* The new run becomes the one that later runs wait for, unless an earlier run is still unfinished. */
 static enum ff_rc now_run(struct tx *tx, const void *args, const void *prep, void *result,
                           struct ff_error *e) {
+  const struct now_prep *p = prep;
   struct ff_run_schedule_result *r = result;
   const struct schedule *read = NULL;
   const struct execution *going = NULL, *there = NULL;
@@ -70,8 +89,13 @@ static enum ff_rc now_run(struct tx *tx, const void *args, const void *prep, voi
   (void)args;
   TRY(schedule_load(tx, prep, &read, e));
   TRY(schedule_running(tx, read, &going));
-  struct execution key = {.partition = read->partition, .id = tx_mint_uuid(tx)};
+  struct execution key = {.partition = read->partition,
+                          .id = uuid_is_nil(p->run_id) ? tx_mint_uuid(tx) : p->run_id};
   TRY(tx_get_execution(tx, &key, &there));
+  r->outcome = FF_outcome_created;
+  r->duplicate = there != NULL;
+  exec_id_format(execution_id_of(&key), &r->execution_id);
+  if (there) return FF_OK;
   struct schedule *s = tx_edit_schedule(tx, read);
   TRY(schedule_start(tx, s, key.id, now, &run, e));
   if (!going) {
@@ -80,13 +104,11 @@ static enum ff_rc now_run(struct tx *tx, const void *args, const void *prep, voi
     if (schedule_has_more(s)) schedule_await(s, run);
     schedule_settle(s, true, now);
   }
-  r->outcome = FF_outcome_created;
-  exec_id_format(execution_id_of(run), &r->execution_id);
   return FF_OK;
 }
 
-const struct op_code op_code_run_schedule = {sizeof(struct schedule), schedule_prepare,
-                                             schedule_declare, now_run};
+const struct op_code op_code_run_schedule = {sizeof(struct now_prep), now_prepare, schedule_declare,
+                                             now_run};
 
 /* ---- backfill_schedule ---- */
 

@@ -35,6 +35,15 @@ struct uuid schedule_run_id(const struct schedule *s, int64_t at) {
   return uuid_v7(at, (uint16_t)(digest[8] << 8 | digest[9]), random);
 }
 
+struct uuid schedule_requested_run_id(const struct schedule *s, struct uuid request) {
+  enum { RANDOM_FROM = 9 }; /* after the time, the version and the variant */
+  struct uuid message[] = {s->schedule_id, request};
+  uint8_t digest[HMAC_SIZE];
+  sha256((struct ff_bytes){message, sizeof message}, digest);
+  memcpy(request.b + RANDOM_FROM, digest, sizeof request.b - RANDOM_FROM);
+  return request;
+}
+
 int64_t schedule_due_at(const struct schedule *s, int64_t at) {
   return s->jitter_ms ? at + (int64_t)(hash(s, at, "jitter") % (s->jitter_ms + 1)) : at;
 }

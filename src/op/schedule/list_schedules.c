@@ -27,7 +27,7 @@ static struct ff_schedule view(struct tx *tx, const struct schedule *s) {
                             .source = s->source,
                             .created_at = tx_from_clock(tx, s->created_at),
                             .updated_at = tx_from_clock(tx, s->updated_at),
-                            .next_at = schedule_shown(tx, s->next_at),
+                            .next_at = schedule_shown_start(tx, s, s->next_at),
                             .paused_at = schedule_shown(tx, s->paused_at),
                             .note = s->note,
                             .run_at = schedule_shown(tx, s->run_at),
@@ -113,6 +113,8 @@ static enum ff_rc get_run(struct tx *tx, const void *args, const void *prep, voi
   r->dynamic = s->is_dynamic;
   r->start_at = schedule_shown(tx, s->start_at);
   r->end_at = schedule_shown(tx, s->end_at);
+  r->requested_jitter_ms = s->requested_jitter_ms;
+  r->revision = s->revision;
   return FF_OK;
 }
 

@@ -17,7 +17,7 @@
 struct put_prep {
   struct schedule key; /* first, for schedule_declare */
   struct ff_str lane, tags, extra_limits, place;
-  uint64_t jitter_ms;
+  uint64_t jitter_ms, requested_jitter_ms;
 };
 
 static enum ff_rc check_words(const struct ff_put_schedule_args *a, struct ff_error *e) {
@@ -69,6 +69,7 @@ static enum ff_rc store_prepare(const struct op_config *config, const void *args
   /* If jitter delayed a run past the next time, that time would count as missed or overlapping. */
   uint64_t most = (uint64_t)a->shortest_gap_ms - 1;
   p->jitter_ms = a->put->jitter_ms < most ? a->put->jitter_ms : most;
+  p->requested_jitter_ms = p->jitter_ms < a->put->jitter_ms ? a->put->jitter_ms : 0;
   return check_runs(config, a->put, p, arena, e);
 }
 
@@ -87,7 +88,8 @@ static bool same(const struct schedule *s, const struct ff_put_schedule_args *a,
          text_equal(s->creator_identity, a->creator_identity) && text_equal(s->policy, a->policy) &&
          s->missed == a->missed && s->overlap == a->overlap && s->jitter_ms == p->jitter_ms &&
          text_equal(s->source, a->source) && s->is_dynamic == a->dynamic &&
-         text_equal(s->extra_limits, p->extra_limits);
+         text_equal(s->extra_limits, p->extra_limits) &&
+         s->requested_jitter_ms == p->requested_jitter_ms;
 }
 
 static void define(struct schedule *s, const struct ff_put_schedule_args *a,
@@ -107,6 +109,7 @@ static void define(struct schedule *s, const struct ff_put_schedule_args *a,
   s->missed = a->missed;
   s->overlap = a->overlap;
   s->jitter_ms = p->jitter_ms;
+  s->requested_jitter_ms = p->requested_jitter_ms;
   s->source = a->source;
   s->is_dynamic = a->dynamic;
   s->extra_limits = p->extra_limits;
@@ -131,11 +134,15 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
   const struct execution *run = NULL;
   int64_t now = tx_clock(tx, tx_now(tx));
   TRY(tx_get_schedule(tx, &p->key, &stored));
+  r->outcome = FF_outcome_noop;
+  if (a->edited_revision &&
+      (!stored || stored->withdrawn_at || stored->revision != a->edited_revision))
+    return FF_OK;
   if (a->put->dynamic) TRY(schedule_check_undeclared(stored, e));
   TRY(check_encrypted_input(tx, a->put, p, e));
   if (stored && !stored->withdrawn_at && same(stored, a->put, p)) {
     r->outcome = FF_outcome_already_set;
-    r->next_at = schedule_shown(tx, stored->next_at);
+    r->next_at = schedule_shown_start(tx, stored, stored->next_at);
     return FF_OK;
   }
   if (stored) TRY(schedule_running(tx, stored, &run));
@@ -157,7 +164,7 @@ static enum ff_rc store_run(struct tx *tx, const void *args, const void *prep, v
   s->updated_at = now;
   define(s, a->put, p);
   schedule_settle(s, run != NULL, now);
-  r->next_at = schedule_shown(tx, s->earlier_times.len ? a->next_at : s->next_at);
+  r->next_at = schedule_shown_start(tx, s, s->earlier_times.len ? a->next_at : s->next_at);
   return FF_OK;
 }
 

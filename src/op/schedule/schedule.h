@@ -16,12 +16,20 @@ struct schedule schedule_key(struct arena *, uint32_t partitions, struct ff_str 
                              struct ff_str name);
 /* Each time has one ID, so an existing run is never created again. */
 struct uuid schedule_run_id(const struct schedule *, int64_t at);
+/* Likewise for run_schedule. The run's ID has the time of the request's version 7 UUID. */
+struct uuid schedule_requested_run_id(const struct schedule *, struct uuid request);
 /* When the run for that time starts: up to jitter_ms later. Every engine computes the same value. */
 int64_t schedule_due_at(const struct schedule *, int64_t at);
 
 /* Converts a time of the record for use in a result. 0 stays 0. */
 static inline int64_t schedule_shown(const struct tx *tx, int64_t at) {
   return at ? tx_from_clock(tx, at) : 0;
+}
+
+/* The same for the start of that time's run. */
+static inline int64_t schedule_shown_start(const struct tx *tx, const struct schedule *s,
+                                           int64_t at) {
+  return at ? tx_from_clock(tx, schedule_due_at(s, at)) : 0;
 }
 
 /* ---- schedule.c ---- */

@@ -122,6 +122,7 @@ static struct schedule with_definition(struct schedule s, const struct schedule 
   s.missed = from->missed;
   s.overlap = from->overlap;
   s.jitter_ms = from->jitter_ms;
+  s.requested_jitter_ms = from->requested_jitter_ms;
   s.source = from->source;
   s.is_dynamic = from->is_dynamic;
   s.extra_limits = from->extra_limits;

@@ -7,6 +7,7 @@
 #include "flowfabric/signal.h"
 #include "op/access/access.h"
 #include "op/execution/file_runs.h"
+#include "op/signal/approval.h"
 #include "op/signal/suspend.h"
 
 enum {
@@ -22,7 +23,7 @@ enum {
 
 /* A signal to be delivered; texts point into the arguments or the arena. */
 struct delivery {
-  struct exec_id execution; /* first: declare_prepared_execution */
+  struct exec_id execution;            /* first: declare_prepared_execution */
   struct uuid waitpoint_id, signal_id; /* nil: one is minted */
   struct ff_str target_scope, signal_name, signal_category, source_type, source_identity;
   struct ff_str correlation_id, idempotency_key, payload_encoding;
@@ -69,8 +70,7 @@ static enum ff_rc signal_prepare(const struct op_config *config, const void *arg
   (void)arena;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &d->execution, e));
   TRY(own_uuid_parse(a->waitpoint_id, "waitpoint_id", &d->waitpoint_id, e));
-  if (text_present(a->signal_id))
-    TRY(own_uuid_parse(a->signal_id, "signal_id", &d->signal_id, e));
+  if (text_present(a->signal_id)) TRY(own_uuid_parse(a->signal_id, "signal_id", &d->signal_id, e));
   d->signal_name = a->signal_name;
   d->signal_category = or_empty(a->signal_category);
   d->source_type = or_empty(a->source_type);
@@ -89,9 +89,9 @@ static enum ff_rc signal_prepare(const struct op_config *config, const void *arg
   TRY(check_texts(d, e));
   TRY(text_check(d->idempotency_key, "idempotency_key", IDENTITY_MAX_BYTES, e));
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
-  enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "payload",
-                              "must be at most %d bytes, got %zu", PAYLOAD_MAX_BYTES,
-                              a->payload.len);
+  enum ff_rc rc =
+      error_field(e, FF_CODE_payload_too_large, "payload", "must be at most %d bytes, got %zu",
+                  PAYLOAD_MAX_BYTES, a->payload.len);
   error_context(e, "limit_bytes", "%d", PAYLOAD_MAX_BYTES);
   return rc;
 }
@@ -147,10 +147,8 @@ static enum ff_rc find_duplicate(struct tx *tx, const struct delivery *d, struct
   const struct signal *sent = NULL;
   if (dedups(d)) TRY(tx_get_signal_dedup(tx, &key, &entry));
   if (!uuid_is_nil(d->signal_id)) TRY(tx_get_signal(tx, &same, &sent));
-  if (entry && entry->expires_at > tx_now(tx))
-    *existing = entry->signal_id;
-  else if (sent)
-    *existing = sent->signal_id;
+  if (entry && entry->expires_at > tx_now(tx)) *existing = entry->signal_id;
+  else if (sent) *existing = sent->signal_id;
   return FF_OK;
 }
 
@@ -171,8 +169,9 @@ static enum ff_rc check_state(struct tx *tx, const struct execution *x, const st
                               const struct delivery *d, struct ff_error *e) {
   bool pending = w->state == FF_waitpoint_state_pending;
   if (x->lifecycle_phase == FF_lifecycle_phase_terminal)
-    return error_set(e, FF_CODE_target_not_signalable, NULL);
-  if (w->state == FF_waitpoint_state_closed) return error_set(e, FF_CODE_waitpoint_closed, NULL);
+    return error_set(e, FF_CODE_target_not_signalable, "the run has already finished");
+  if (w->state == FF_waitpoint_state_closed)
+    return error_set(e, FF_CODE_waitpoint_closed, "the waitpoint no longer accepts signals");
   if (pending && w->expires_at <= tx_now(tx))
     return error_set(e, FF_CODE_pending_waitpoint_expired, NULL);
   TRY(check_cap(tx, x, d, e));
@@ -324,8 +323,7 @@ static enum ff_rc accept(struct tx *tx, const struct execution *read, const stru
   const struct suspension *open = NULL;
   bool active = seen->state == FF_waitpoint_state_active;
   if (active) TRY(suspension_get(tx, d->execution, &open));
-  if (active && !suspension_is_open(open))
-    return error_set(e, FF_CODE_target_not_signalable, NULL);
+  if (active && !suspension_is_open(open)) return error_set(e, FF_CODE_target_not_signalable, NULL);
   struct execution *x = tx_edit_execution(tx, read);
   struct waitpoint *w = tx_edit_waitpoint(tx, seen);
   struct suspension *s = active ? tx_edit_suspension(tx, open) : NULL;
@@ -415,13 +413,8 @@ const struct op_code op_code_deliver_signal = {sizeof(struct delivery), signal_p
 
 enum { SUFFIX_MAX_BYTES = 480, COMMENT_MAX_BYTES = 1024 };
 
-static enum ff_rc approval_prepare(const struct op_config *config, const void *args, void *prep,
-                                   struct arena *arena, struct ff_error *e) {
-  const struct ff_deliver_approval_signal_args *a = args;
-  struct delivery *d = prep;
-  TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &d->execution, e));
-  TRY(own_uuid_parse(a->waitpoint_id, "waitpoint_id", &d->waitpoint_id, e));
-  TRY(lane_check(a->lane_id, "lane_id", e));
+static enum ff_rc describe_approval(const struct ff_deliver_approval_signal_args *a,
+                                    struct delivery *d, struct arena *arena, struct ff_error *e) {
   d->signal_name = a->signal_name;
   d->signal_category = TEXT_LIT("approval");
   d->source_type = TEXT_LIT("operator");
@@ -445,26 +438,42 @@ static enum ff_rc approval_prepare(const struct op_config *config, const void *a
   return FF_OK;
 }
 
+static enum ff_rc approval_prepare(const struct op_config *config, const void *args, void *prep,
+                                   struct arena *arena, struct ff_error *e) {
+  const struct ff_deliver_approval_signal_args *a = args;
+  struct delivery *d = prep;
+  TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &d->execution, e));
+  TRY(own_uuid_parse(a->waitpoint_id, "waitpoint_id", &d->waitpoint_id, e));
+  TRY(lane_check(a->lane_id, "lane_id", e));
+  return describe_approval(a, d, arena, e);
+}
+
+static enum ff_rc deliver_approval(struct tx *tx, const struct execution *x,
+                                   const struct delivery *d, struct answer *answer,
+                                   struct ff_error *e) {
+  const struct waitpoint *w = NULL;
+  struct keystore keys;
+  TRY(waitpoint_get(tx, d->execution.partition, d->waitpoint_id, &w));
+  if (!w || !uuid_equal(w->execution_id, x->id))
+    return error_set(e, FF_CODE_waitpoint_not_found, NULL);
+  TRY(keystore_load(tx, &keys));
+  TRY(waitpoint_check_token(tx, &keys, w, e));
+  return deliver(tx, x, w, d, answer, e);
+}
+
 static enum ff_rc approval_run(struct tx *tx, const void *args, const void *prep, void *result,
                                struct ff_error *e) {
   const struct ff_deliver_approval_signal_args *a = args;
   struct ff_deliver_approval_signal_result *r = result;
   const struct delivery *d = prep;
   const struct execution *x = NULL;
-  const struct waitpoint *w = NULL;
-  struct keystore keys;
   struct answer answer = {0};
   TRY(execution_load(tx, d->execution, &x, e));
   if (!text_equal(x->lane_id, a->lane_id))
     return error_field(e, FF_CODE_invalid_input, "lane_id",
                        "lane_mismatch: args.lane_id=" TEXT_FMT " execution.lane_id=" TEXT_FMT,
                        TEXT_ARG(a->lane_id), TEXT_ARG(x->lane_id));
-  TRY(waitpoint_get(tx, d->execution.partition, d->waitpoint_id, &w));
-  if (!w || !uuid_equal(w->execution_id, x->id))
-    return error_set(e, FF_CODE_waitpoint_not_found, NULL);
-  TRY(keystore_load(tx, &keys));
-  TRY(waitpoint_check_token(tx, &keys, w, e));
-  TRY(deliver(tx, x, w, d, &answer, e));
+  TRY(deliver_approval(tx, x, d, &answer, e));
   r->outcome = answer.outcome;
   r->effect = answer.effect;
   r->signal_id = answer.signal_id;
@@ -474,3 +483,60 @@ static enum ff_rc approval_run(struct tx *tx, const void *args, const void *prep
 
 const struct op_code op_code_deliver_approval_signal = {sizeof(struct delivery), approval_prepare,
                                                         signal_declare, approval_run};
+
+/* ---- for answer_approval ---- */
+
+static struct ff_str answer_word(const struct ff_answer_approval_args *a) {
+  return a->reject ? TEXT_LIT("rejected") : TEXT_LIT("approved");
+}
+
+/* A condition counts approvers by name, so an answer needs one. */
+static struct ff_str approver_of(const struct ff_answer_approval_args *a) {
+  return a->sender.len ? a->sender : TEXT_LIT("api");
+}
+
+struct ff_str approval_name_at_waitpoint(struct arena *arena, const struct execution *x) {
+  struct ff_pairs tags = tags_decode(arena, x->tags);
+  for (size_t i = 0; i < tags.count; i++)
+    if (text_equal_c(tags.items[i].key, "flow.step")) return tags.items[i].value;
+  return TEXT_LIT("approval");
+}
+
+enum ff_rc approval_find_answered_waitpoint(struct tx *tx, const struct execution *x,
+                                            const struct ff_answer_approval_args *a,
+                                            struct uuid *waitpoint) {
+  enum { SIGNALS_EXPECTED = 8 };
+  struct tx_scan scan;
+  if (!x->signal_count || a->key.len) return FF_OK;
+  if (a->name.len && !text_equal(a->name, approval_name_at_waitpoint(tx_arena(tx), x)))
+    return FF_OK;
+  TRY(tx_scan_open(tx, INDEX_signal_by_execution, EXECUTION_KEY(signal, execution_id_of(x)), false,
+                   SIGNALS_EXPECTED, &scan));
+  for (const void *record = NULL;;) {
+    TRY(tx_scan_next(&scan, &record));
+    const struct signal *s = record;
+    if (!s) return FF_OK;
+    if (s->answered_at && text_equal(s->signal_name, answer_word(a)) &&
+        text_equal(s->source_identity, approver_of(a)))
+      *waitpoint = s->waitpoint_id;
+  }
+}
+
+enum ff_rc approval_answer_waitpoint(struct tx *tx, const struct execution *x,
+                                     struct uuid waitpoint, const struct ff_answer_approval_args *a,
+                                     struct ff_answer_approval_result *r, struct ff_error *e) {
+  struct ff_deliver_approval_signal_args signal = {.signal_name = answer_word(a),
+                                                   .idempotency_suffix = approver_of(a),
+                                                   .source_identity = approver_of(a),
+                                                   .signal_dedup_ttl_ms = DEDUP_TTL_DEFAULT_MS,
+                                                   .comment = a->comment};
+  struct delivery d = {.execution = execution_id_of(x), .waitpoint_id = waitpoint};
+  struct answer answer = {0};
+  TRY(describe_approval(&signal, &d, tx_arena(tx), e));
+  TRY(deliver_approval(tx, x, &d, &answer, e));
+  bool has_resumed = answer.effect == FF_signal_effect_resume_condition_satisfied;
+  r->outcome = has_resumed ? FF_outcome_resumed : answer.outcome;
+  r->signal_id = answer.signal_id.text[0] ? answer.signal_id : answer.existing_signal_id;
+  r->effect = answer.effect;
+  return FF_OK;
+}

@@ -118,6 +118,9 @@ static enum ff_rc set_prepare(const struct op_config *config, const void *args, 
   if (state < 0)
     return error_field(e, FF_CODE_invalid_input, "state",
                        "must be active, paused, draining or disabled");
+  if (text_present(a->expected_state) && ff_word_parse(FF_WORD_lane_state, a->expected_state) < 0)
+    return error_field(e, FF_CODE_invalid_input, "expected_state",
+                       "must be active, paused, draining or disabled");
   ((struct set_prep *)prep)->state = (uint8_t)state;
   return FF_OK;
 }
@@ -158,6 +161,10 @@ static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, voi
   r->previous_state = lane->lane_state;
   r->outcome = lane->lane_state == state ? FF_outcome_already_set : FF_outcome_set;
   if (lane->lane_state == state) return FF_OK;
+  const char *current = ff_word(FF_WORD_lane_state, lane->lane_state);
+  if (text_present(a->expected_state) && !text_equal_c(a->expected_state, current))
+    return error_set(e, FF_CODE_state_changed, "the queue is now %s, and no longer " TEXT_FMT,
+                     current, TEXT_ARG(a->expected_state));
   tx_edit_lane(tx, lane)->lane_state = state;
   return hold_recheck_lane(tx, lane);
 }

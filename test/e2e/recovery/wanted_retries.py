@@ -70,10 +70,11 @@ def a_completed_handler_with_an_incomplete_undo_can_be_retried(server: Server) -
 
 def mcp_rejects_a_completed_run(server: Server) -> None:
     run = finish(server, "agent", "complete")
+    finished_at = server.ok("GET", f"/v1/runs/{run}")["finished_at"]
     client = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "test", "version": "1"}}
     environment = os.environ | {"FF_URL": server.origin, "FF_API_TOKEN": ALL_SCOPES}
     for options, status in ({}, "completed"), ({"rerun": True}, "queued"):
-        call = {"name": "retry_run", "arguments": {"run": run, **options}}
+        call = {"name": "retry_run", "arguments": {"run": run, "finished_at": finished_at, **options}}
         requests = [
             {"id": 1, "method": "initialize", "params": client},
             {"id": 2, "method": "tools/call", "params": call},

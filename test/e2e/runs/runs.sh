@@ -69,7 +69,7 @@ type_in 200 /order-7
 has out '"why":"waiting for an answer: Ship it? (step \"ship\")"'
 type_in 200 /order-7/approve -d '{"by": "ann"}'
 type_in 409 /order-7/approve -X POST
-has out 'the run is not waiting for an approval'
+has out 'the run has no pending approval'
 type_in 200 "/$order/signals/shipped?by=post" -d ' {"parcel": 42.0} '
 type_in 200 /order-7/steps
 equal "$(without_ids out)" '{"steps":[{"name":"charge","state":"done","result":[1.50],"tries":1,"kind":"step","status":"completed","attempts":1,"seq":1,"started_at":T,"finished_at":T},{"name":"ship","state":"done","result":"yes","signal":"ship","question":"Ship it?","by":"ann","actor":"local","kind":"signal","status":"completed","seq":2,"started_at":T,"finished_at":T}]}'
@@ -175,11 +175,11 @@ type_in 200 '' -d '{"kind": "notify", "key": "7"}' # whose lane shares a partiti
 notify=$(json out '["id"]')
 [ "$notify" != "$invoice" ] || fail 'two kinds share a run'
 type_in 400 /7
-says 'invalid_input: several runs have this key; select one with ?task=NAME'
+has out 'more than one run has the key `7`'
 type_in 200 '/7?kind=notify'
 equal "$(json out '["id"]')" "$notify"
 expect 2 get 7
-has err "more than one run has the key '7'"
+has err 'more than one run has the key `7`'
 expect 0 submit invoice --key 8 --lane a
 invoice=$(cat out)
 expect 0 submit invoice --key 8 --lane b

@@ -70,6 +70,7 @@ OPERATIONS = {
     "read_stream": of_run("logging", attempt_index=0, count_limit=10, to="end", **{"from": "start"}),
     "tail_stream": of_run("logging", after="0-0", attempt_index=0, count_limit=10),
     **each("list_step_attempts read_step send_request send_signal signal_run", of_run("asking", name="ship")),
+    "answer_approval": of_run("asking"),
     "read_reply": of_run("requested", name="ship", idempotency_key="k"),
     "read_exec_core_fields": of_run(partition="$partition", names=["lane_id"]),
     "get_execution_tag": of_run(key="a.b"),
@@ -112,6 +113,7 @@ OPERATIONS = {
     **each("submit_many create_executions", Sample({"items": [NEW_RUN]})),
     "create_execution": Sample({"execution_id": "$new_run", **NEW_RUN}),
     **each("delete_schedule get_schedule pause_schedule resume_schedule run_schedule", Sample({"name": "$task"})),
+    "edit_schedule": Sample({"name": "$task", "overlap": "allow"}),
     "backfill_schedule": Sample({"name": "$task", "from": 1000, "until": 2000}),
     "put_schedule": Sample({"name": "$task", "expression": "0 1 29 2 *", **NEW_RUN}),
     **each("heartbeat_worker mark_worker_dead renew_worker", Sample({"worker_instance_id": "$task"})),
@@ -132,6 +134,8 @@ OPERATIONS = {
     **each("list_approvals list_waits", listing("secret", "asking")),
     "search": listing("secret", words="secret"),
     "find_executions": listing("$id", idempotency_key="$task"),
+    "resolve_run": Sample({"run": "$task"}),
+    "check_input": Sample({"execution_kind": "$task"}, is_public=True),
     "read_open_histories": listing(execution_ids=["$run"]),
     **each(
         "subscribe_completion subscribe_instance_tags subscribe_lease_history",
@@ -191,7 +195,8 @@ DENIED_ROUTES = {"DELETE /v1/runs/{run}": "erase_run", "GET /v1/audit": "list_au
 TOOLS = {
     **each("list_tasks search_runs get_statistics", listing()),
     **each("describe_run list_steps read_logs cancel_run", Sample({"run": "$run"})),
-    **each("preview_retry retry_run", Sample({"run": "$run"}, "failed")),
+    "preview_retry": Sample({"run": "$run"}, "failed"),
+    "retry_run": Sample({"run": "$run", "finished_at": 2**50}, "failed"),
     **each("signal_run approve_run", Sample({"run": "$run", "name": "ship"}, "asking")),
     "start_run": Sample({"task": "$task"}),
 }

@@ -70,11 +70,13 @@ def test_diagnose_preview_and_retry(agent: Agent, shop: Shop) -> None:
     assert agent.call("preview_retry", run="order-7", fresh=True)["preview"]["kept"] == 0
     assert run.status == "failed"
     shop.is_fixed = True
-    assert agent.call("retry_run", run="order-7")["preview"] == preview
+    seen = agent.call("describe_run", run="order-7")["run"]["finished_at"]
+    assert agent.call("retry_run", run="order-7", finished_at=seen)["preview"] == preview
     assert run.result(WAIT_S) == "parcel"
     assert agent.call("preview_retry", run="order-7")["preview"]["reason"] == "completed"
     assert "from_step" in agent.call("preview_retry", run="order-7", rerun=True)["hint"]
-    assert "hint" not in agent.call("retry_run", run="order-7", from_step="ship", rerun=True)
+    seen = agent.call("describe_run", run="order-7")["run"]["finished_at"]
+    assert "hint" not in agent.call("retry_run", run="order-7", finished_at=seen, from_step="ship", rerun=True)
     assert run.result(WAIT_S) == "parcel"
     assert shop.calls == ["charge", "ship", "ship", "ship"]
 
@@ -129,7 +131,7 @@ def test_signal_and_cancel(agent: Agent, shop: Shop) -> None:
 def test_approvals(agent: Agent, shop: Shop) -> None:
     run = wait_for_status(shop.two_questions.submit(), "awaiting_approval")
     assert agent.error("approve_run", run=run.id)["field"] == "name"
-    assert "not waiting for that approval" in agent.error("approve_run", run=run.id, name="later")["message"]
+    assert "no pending approval named" in agent.error("approve_run", run=run.id, name="later")["message"]
     agent.call("approve_run", run=run.id, name="money", reject=True, comment="too much")
     agent.call("approve_run", run=run.id)
     assert run.result(WAIT_S) == [True, False]

@@ -31,7 +31,8 @@ async function callEveryTool(mode) {
   assert.equal((await call("search_runs", { status: "cancelled" })).runs[0].key, "a");
   assert.deepEqual((await call("get_statistics", {})).runs.counts, { cancelled: 1 });
   assert.equal((await call("preview_retry", { run: "a" })).preview.repeated, 0);
-  assert.ok((await client.callTool({ name: "retry_run", arguments: { run: "a" } })).isError, "the run was cancelled");
+  const retry = { run: "a", finished_at: (await call("describe_run", { run: "a" })).run.finished_at };
+  assert.ok((await client.callTool({ name: "retry_run", arguments: retry })).isError, "the run was cancelled");
   called.add("retry_run");
 
   // JavaScript can send half a surrogate pair, which the store keeps as it is written.

@@ -61,6 +61,8 @@ def describe(annotation: Any, outer: tuple[Any, ...]) -> dict[str, Any]:
         return {"enum": to_json(arguments, "")}
     if kind in SIMPLE:
         return {"type": SIMPLE[kind]}
+    if kind is bytes:
+        return {"type": "string", "contentEncoding": "base64"}
     if kind in TEXTS:
         return {"type": "string", "format": FORMATS[kind]} if kind in FORMATS else {"type": "string"}
     if kind is tuple and arguments and arguments[-1] is not Ellipsis:

@@ -38,7 +38,7 @@ export interface ScheduleDescription {
   zone: string;
   task: string;
   paused: boolean;
-  /** The next scheduled time, without jitter. */
+  /** When the next run starts, including its jitter. */
   nextAt?: Date;
 }
 

@@ -1,0 +1,112 @@
+/*
+ * ff approve: answers a pending approval. The engine chooses the approval.
+ */
+#include "cli/args.h"
+#include "cli/operation.h"
+#include "cli/output/out.h"
+#include "cli/output/style.h"
+#include "question.h"
+
+enum { BY, REJECT, WAITPOINT, COMMENT, NAME, KEY, ASKED_AT };
+
+static const struct cli_option options[] = {
+    [BY] = {"by", 0, "NAME", "name of the approver (default: your user name)"},
+    [REJECT] = {"reject", 0, NULL, "reject instead of approving"},
+    [WAITPOINT] = {"waitpoint", 0, "UUID",
+                   "waitpoint to signal (default: the run's current waitpoint)"},
+    [COMMENT] = {"comment", 0, "TEXT", "comment to store with the answer"},
+    [NAME] = {"name", 0, "NAME", "approval to answer; required if several are pending"},
+    [KEY] = {"key", 0, "KEY", "answer only the approval with this key"},
+    [ASKED_AT] = {"asked-at", 0, "MS", "answer only the approval with this asked_at"},
+    {NULL, 0, NULL, NULL},
+};
+
+/* The JSON is that of the signal which carried the answer. */
+static void print_json(const struct ff_answer_approval_result *r) {
+  struct ff_deliver_approval_signal_result delivered = {
+      .outcome = FF_outcome_accepted, .signal_id = r->signal_id, .effect = r->effect};
+  if (r->outcome == FF_outcome_duplicate)
+    delivered = (struct ff_deliver_approval_signal_result){.outcome = r->outcome,
+                                                           .existing_signal_id = r->signal_id};
+  if (r->signal_id.text[0]) cli_print_json("deliver_approval_signal", &delivered);
+  else cli_print_json("send_signal", &(struct ff_send_signal_result){.outcome = r->outcome});
+}
+
+static void print_answer(struct cli *cli, const char *id, const struct ff_answer_approval_args *a,
+                         const struct ff_answer_approval_result *r) {
+  char name[160];
+  char by[300];
+  const char *run = cli_id(id, (char[FF_ID_MAX]){0});
+  cli_line(r->name, name, sizeof name);
+  if (r->outcome == FF_outcome_duplicate) {
+    cli_print_line("%s has already %s %s of run %s", cli_line(a->sender, by, sizeof by),
+                   a->reject ? "rejected" : "approved", name, run);
+    return;
+  }
+  cli_print_line("%s %s of run %s", a->reject ? "Rejected" : "Approved", name, run);
+  fflush(stdout);
+  if (r->outcome == FF_outcome_resumed) cli_note_pause(cli, id);
+  else cli_note(cli, "ff: note: this answer did not resume the run; see `ff why RUN`");
+}
+
+static int parse_option(struct cli *cli, struct ff_answer_approval_args *call, int option,
+                        const char *value) {
+  if (option == BY) call->sender = ff_text(value);
+  else if (option == WAITPOINT) call->waitpoint_id = ff_text(value);
+  else if (option == COMMENT) call->comment = ff_text(value);
+  else if (option == NAME) call->name = ff_text(value);
+  else if (option == KEY) call->key = ff_text(value);
+  else if (option == REJECT) call->reject = true;
+  else if (!cli_parse_number(value, 1, INT64_MAX, &call->asked_at))
+    return cli_usage(cli, "--asked-at expects milliseconds since the Unix epoch, got '%s'", value);
+  return CLI_OK;
+}
+
+static int run_approve(struct cli *cli, int argc, char **argv) {
+  char own_name[32];
+  struct ff_answer_approval_args call =
+      *FF_WITH(answer_approval, .sender = ff_text(cli_own_name(own_name)));
+  struct ff_answer_approval_result result;
+  struct ff_error error = {0};
+  struct cli_args args;
+  int option = 0;
+  int code = CLI_OK;
+  cli_args_init(&args, cli, argc, argv);
+  while (code == CLI_OK && (option = cli_args_next(&args)) >= 0)
+    code = parse_option(cli, &call, option, args.value);
+  if (code != CLI_OK) return code;
+  if (option != CLI_ARGS_END) return cli_args_stop(option);
+  if (args.word_count != 1) return cli_usage(cli, "approve expects one run ID or key");
+  if (!call.sender.len) return cli_usage(cli, "--by expects a name");
+  if (call.name.ptr && call.waitpoint_id.ptr)
+    return cli_usage(cli, "--name cannot be combined with --waitpoint");
+  const char *id = args.words[0];
+  code = cli_open_execution(cli, CLI_WRITE, &id);
+  if (code != CLI_OK) return code;
+  call.execution_id = ff_text(id);
+  if (ff_answer_approval(cli->engine, &call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, id, &error);
+  if (cli->format == CLI_TABLE) print_answer(cli, id, &call, &result);
+  else print_json(&result);
+  ff_clear(&result);
+  return CLI_OK;
+}
+
+const struct cli_verb cli_verb_approve = {
+    .name = "approve",
+    .summary = "approve or reject a run that is waiting for approval",
+    .usage = "approve RUN [--name NAME] [--key KEY] [--by NAME] [--reject] [--comment TEXT]",
+    .examples =
+        "ff approve RUN\n"
+        "ff approve RUN --by ann --reject",
+    .notes =
+        "If a step of the run has asked a question, as `ff ask` does, the step receives\n"
+        "the answer \"yes\" or \"no\". If several are pending, choose one with --name.\n"
+        "If the run asks in a loop, pass --key so that no later question gets the answer.\n"
+        "\n"
+        "If the run is suspended on a waitpoint, the waitpoint receives the signal\n"
+        "\"approved\" or \"rejected\" from the source operator:NAME. Repeated approvals\n"
+        "under the same name count once.",
+    .options = options,
+    .run = run_approve,
+};
