@@ -60,6 +60,7 @@ UUID = r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 VARIES = [  # output that varies: its pattern on the page, and what may replace it
     (re.compile(r"…"), r".*?"),
     (re.compile(r"\{fp:\d+\}"), r"\{fp:\d+\}"),
+    (re.compile(r"\d+\." + UUID), r"\d+\." + UUID),
     (re.compile(UUID), UUID),
     (re.compile(r"\b1\d{12}\b"), r"1\d{12}"),
     (re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d"), r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d"),

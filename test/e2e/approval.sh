@@ -49,11 +49,11 @@ PY
 "$FF" call --url $url suspend "$(cat arguments.json)" >suspended.json
 grep -q '"suspended"' suspended.json || fail "not suspended: $(cat suspended.json)"
 "$FF" suspended --url $url >list || fail "suspended"
-grep -q "$id.*waiting_for_approval" list || fail "not listed: $(cat list)"
+grep -q "${id#*\}:}.*awaiting approval" list || fail "not listed: $(cat list)"
 "$FF" token --url $url "$id" >points
 grep -q '00000000-0000-4000-8000-0000000000b3  k  *active' points || fail "waitpoint not listed: $(cat points)"
 token=$("$FF" token --url $url "$id" 00000000-0000-4000-8000-0000000000b3)
-"$FF" approve --url $url "$id" --by ann | grep -q 'accepted  appended_to_waitpoint' || fail "ann"
+"$FF" approve --url $url "$id" --by ann | grep -q 'accepted  stored' || fail "ann"
 "$FF" approve --url $url "$id" --by ann | grep -q duplicate || fail "ann twice"
 "$FF" secret kids --url $url | grep -q 'k1  current' || fail "kids"
 "$FF" secret rotate k2 --grace 1h --url $url | grep -q 'k2  rotated' || fail "rotate"
@@ -69,11 +69,11 @@ grep -q rotation_conflict err || fail "no conflict: $(cat err)"
 if echo k1:0000 | "$FF" signal --url $url "$id" ok --token-file - 2>err; then fail "a bad token was taken"; fi
 grep -q invalid_token err || fail "no invalid_token: $(cat err)"
 echo "$token" | "$FF" signal --url $url "$id" ok --source user:bob --token-file - >sent || fail "signal"
-grep -q 'accepted  resume_condition_satisfied' sent || fail "signal says: $(cat sent)"
+grep -q 'accepted  resumed the run' sent || fail "signal says: $(cat sent)"
 if "$FF" signal --url $url "$id" ok 2>err; then fail "signalled what does not wait"; fi
 "$FF" approve --url $url "$id" --by ann | grep -q duplicate || fail "ann a third time: the job goes on" # D-9
 if "$FF" approve --url $url "$id" --by cid 2>err; then fail "approved what does not wait"; fi
-grep -q 'not suspended' err || fail "cid is told: $(cat err)"
+grep -q 'has no pending approval' err || fail "cid is told: $(cat err)"
 "$FF" secret seed k2 --secret-file /dev/null --url $url 2>err && fail "an empty secret was taken"
 "$FF" get --url $url "$id" >got; "$FF" events --url $url "$id" >events; "$FF" events --url $url "$id" -o json >events.json
 digest=${token#*:}
@@ -114,7 +114,7 @@ swap_secret
 rm other
 "$FF" secret rotate k5 --grace 0 --url $url -o json >out || fail "rotate without grace"
 sleep 0.01
-"$FF" approve --url $url "$next" --by ann | grep -q 'accepted  resume_condition_satisfied' || fail "the old secret is in the way"
+"$FF" approve --url $url "$next" --by ann | grep -q Approved || fail "the old secret is in the way"
 "$FF" approve --url $url "$next" --by ann | grep -q duplicate || fail "the approval that resumed, repeated"
 
 # JSON is a line, and a list an array of lines, like everywhere

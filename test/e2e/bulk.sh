@@ -39,13 +39,13 @@ bulk() { # on the target that FF_URL names
   # --dry-run shows which and how many, asks nothing and changes nothing
   expect 0 cancel --tag customer=acme --dry-run
   equal "$(lines out)" 4 'lines of a dry run'
-  has out "$sound  delayed"
+  has out "$sound  scheduled"
   hasnt out "$other"
   has err '4 would be cancelled; nothing was changed'
   expect 0 cancel --tag customer=acme --dry-run -o json
   equal "$(json out '[0]["execution_kind"]')" resize
   expect 0 replay "$sound" --dry-run
-  has out "$sound  delayed"
+  has out "$sound  scheduled"
   expect 3 cancel '{fp:7}:550e8400-e29b-41d4-a716-446655440000' --dry-run
   equal "$(count --state cancelled)" 0
 
@@ -181,7 +181,7 @@ equal "$(lines ids)" 400 'executions in the lane many'
 before=$(batches)
 expect 0 cancel --stdin --yes <ids
 has err '400 of 400 cancelled'
-sed 's/  cancelled//' out | cmp - ids || fail 'not in the order of the ids'
+equal "$(sed 's/  cancelled//' out)" "$(plain "$(cat ids)")" 'the order of the IDs'
 took=$(($(batches) - before))
 [ "$took" -lt 200 ] || fail "400 were cancelled in $took commits"
 

@@ -14,7 +14,7 @@ expect 0 submit resize --payload other --lane images --key first
 equal "$(cat out)" "$id" 'the id of a repeated key'
 has err 'already submitted'
 expect 0 get "$id"
-has out 'waiting'
+has out 'queued'
 has out 'app.stage=1'
 expect 0 get "$id" -o json
 equal "$(json out '["public_state"]')" waiting
@@ -69,8 +69,8 @@ cmp -s saved out || printf 'the \000 result' | cmp - saved || fail '--out'
 expect 0 wait "$id"
 has out completed
 expect 0 events "$id"
-has out acquired
-has out success
+has out Started
+has out Completed
 expect 0 events "$id" -o json
 is_json out
 expect 0 events "$id" --limit 1 -o jsonl
@@ -78,7 +78,7 @@ equal "$(lines out)" 1
 expect 0 events "$id" --follow --timeout 5s
 has out success
 expect 0 events
-has out success
+has out completed
 expect 0 events --family lease
 has out acquired
 expect 0 events --family tag --tag app.stage=1 -o jsonl
@@ -93,7 +93,7 @@ expect 0 events --follow --from-start --limit 1 --timeout 5s -o jsonl
 equal "$(lines out)" 1
 equal "$(json out '["outcome"]')" success
 expect 0 attempts "$id"
-has out initial
+has out '1        completed'
 expect 0 attempts "$id" -o json
 equal "$(json out '[0]["attempt_state"]')" ended_success
 
@@ -188,7 +188,7 @@ failed=$(python3 -c 'import json
 print(json.dumps({"handle": json.load(open("out"))["task"]["handle"], "reason": "overloaded\n  in line 4", "failure_class": "transient"}))')
 expect 0 call fail "$failed"
 expect 0 get "$id"
-has out 'failure           overloaded'
+has out 'error             overloaded'
 has out '                    in line 4'
 expect 0 cancel "$id" --reason 'not wanted'
 expect 0 list --lane flaky

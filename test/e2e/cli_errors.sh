@@ -96,7 +96,7 @@ expect 3 get "$nobody"
 expect 3 wait "$nobody"
 expect 3 result "$nobody"
 expect 3 result "$id"
-has err waiting
+has err queued
 expect 3 events "$nobody"
 expect 2 events --family wages
 has err "completion, lease, signal or tag, got 'wages'"

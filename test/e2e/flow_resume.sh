@@ -47,15 +47,15 @@ until_true 60 gone "$folder" || fail 'the killed run left its results'
 
 # one answers while the run works, one while nobody does
 answer --by ann
-has out appended_to_waitpoint
+has out 'accepted  stored'
 expect 0 flow show deploy.yaml
-has out suspended
+has out awaiting_approval
 has out 'ff approve'
 killed
 expect 0 flow show deploy.yaml
-has out suspended
+has out awaiting_approval
 answer --by bob
-has out resume_condition_satisfied
+has out Approved
 equal "$(grep -c deploy log)" 0 'deployments before the run goes on'
 start deploy.yaml
 wait $runner
@@ -103,7 +103,7 @@ expect 1 flow run late.yaml
 has out '1 failed'
 echo 'steps: {a: {run: "sleep 60; echo"}}' >change.yaml
 start change.yaml
-until_true 20 sh -c "\"$FF\" -q flow show change.yaml | grep -q active" || fail 'the first version does not run'
+until_true 20 sh -c "\"$FF\" -q flow show change.yaml | grep -q running" || fail 'the first version does not run'
 killed
 echo 'steps: {a: {run: echo new}}' >change.yaml
 expect 0 flow run change.yaml

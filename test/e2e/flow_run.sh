@@ -75,12 +75,12 @@ has out $other
 equal "$(lines out)" 2 'lines of a list of one flow'
 has err 'more rows exist'
 expect 0 flow show $other
-grep -q '^{fp:[0-9]*}:[^ ]* plan  *waiting ' out || fail "the first: $(cat out)"
-grep -q '^  {fp:[0-9]*}:[^ ]* answer  *waiting_children .*waits for {fp:' out || fail "the second: $(cat out)"
+grep -q '^[0-9][^ ]* plan  *queued ' out || fail "the first: $(cat out)"
+grep -q '^  [0-9][^ ]* answer  *awaiting_dependencies .*waits for [0-9]' out || fail "the second: $(cat out)"
 
 expect 0 flow graph $other --dot
 equal "$(head -n 1 out)" 'digraph flow {'
-grep -q '^  "{fp:[^"]*" \[label="plan: waiting", color=black\];$' out || fail "the first: $(cat out)"
+grep -q '^  "{fp:[^"]*" \[label="plan: queued", color=black\];$' out || fail "the first: $(cat out)"
 grep -q '^  "{fp:[^"]*" -> "{fp:[^"]*";$' out || fail "the edge: $(cat out)"
 expect 0 flow graph words.yaml --dot
 has out '"count" [label="count x3", color=gray];'
@@ -150,11 +150,11 @@ echo 'steps: {a: {run: "until [ -e watching ]; do sleep 0.05; done"}}' >watched.
 "$FF" flow run watched.yaml >run.out 2>&1 &
 runner=$!
 ids="$ids $runner"
-until_true 20 sh -c '"$FF" -q flow show watched.yaml | grep -q active' || fail "it does not run: $(cat run.out)"
+until_true 20 sh -c '"$FF" -q flow show watched.yaml | grep -q running' || fail "it does not run: $(cat run.out)"
 "$FF" --timeout 60 flow show watched.yaml --watch >watch.out 2>err &
 watcher=$!
 ids="$ids $watcher"
-until_true 60 grep -qs active watch.out || fail 'nobody watches'
+until_true 60 grep -qs running watch.out || fail 'nobody watches'
 touch watching
 wait $watcher || fail "the watcher ended with $?"
 has watch.out '  completed'

@@ -27,7 +27,7 @@ follow submit submit k --lane a --wait
 "$FF" --url "$url" state "$id" --watch >state.out 2>state.err & # until it is interrupted
 ids="$ids $!"
 until_true 60 grep -qs waiting state.out || fail 'nobody watches'
-until_true 60 grep -qs waiting show.out || fail 'nobody follows'
+until_true 60 grep -qs queued show.out || fail 'nobody follows'
 is_connected() { find "/proc/$1/fd" -lname 'socket:*' 2>/dev/null | grep -q .; }
 for follower in $followers; do until_true 60 is_connected "$follower" || fail "not all have begun: $(cat ./*.err)"; done
 sleep 1
@@ -51,7 +51,7 @@ has events.out success
 has submit.out done
 has show.out completed
 until_true 60 grep -q completed state.out || fail 'state --watch has ended'
-until_true 60 grep -q "$id" feed.out || fail 'the end is not in the feed'
+until_true 60 grep -qF "$(plain "$id")" feed.out || fail 'the end is not in the feed'
 
 # ---- a server whose store can only be read: no advice about files here, and its log says why ----
 start_server --store-url "$store?mode=ro"

@@ -37,9 +37,17 @@ expect() {
   [ "$got" = "$want" ] || fail "ff $* answered $got, expected $want"
 }
 
-# has FILE TEXT / hasnt FILE TEXT: a fixed text somewhere in a file.
-has() { grep -qF -e "$2" "$1" || fail "'$2' is not in $1: $(head -c 1000 "$1")"; }
-hasnt() { ! grep -qF -e "$2" "$1" || fail "'$2' is in $1: $(head -c 1000 "$1")"; }
+# on_terminal ARGS…: runs ff on a pseudo-terminal; all that it prints is in ./out.
+on_terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[1:])' "$FF" "$@" >out </dev/null; }
+
+# plain TEXT: the text with its run IDs as tables and messages show them.
+plain() {
+  case $1 in *'{fp:'*) printf '%s\n' "$1" | sed 's/{fp:\([0-9]*\)}:/\1./g' ;; *) printf '%s\n' "$1" ;; esac
+}
+
+# has FILE TEXT / hasnt FILE TEXT: a fixed text somewhere in a file, with run IDs in either form.
+has() { grep -qF -e "$2" -e "$(plain "$2")" "$1" || fail "'$2' is not in $1: $(head -c 1000 "$1")"; }
+hasnt() { ! grep -qF -e "$2" -e "$(plain "$2")" "$1" || fail "'$2' is in $1: $(head -c 1000 "$1")"; }
 equal() { [ "$1" = "$2" ] || fail "${3:-values} differ: '$1', expected '$2'"; }
 
 # json FILE PATH: one value of a JSON document, for example `json out '["failures"][0]["line"]'`.

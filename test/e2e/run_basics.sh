@@ -70,7 +70,7 @@ world' 'output and errors together'
 "$FF" --url $url result "$(field 20 execution_id)" >out
 printf 'bytes \377\000 end' | cmp - out || fail 'output is not byte for byte'
 "$FF" --url $url get "$(field 12 execution_id)" >out
-equal "$(grep -A 1 '^failure ' out | tr -s ' \n' ' ')" 'failure exit 3 why ' 'how it failed, with its last output'
+equal "$(grep -A 1 '^error ' out | tr -s ' \n' ' ')" 'error exit 3 why ' 'how it failed, with its last output'
 pgrep -f 'sleep 30' >/dev/null 2>&1 && pgrep -fa 'sleep 30' | grep -v pgrep | grep -q "$work" && fail 'a command outlived its line'
 [ -d .flowfabric ] && equal "$(stat -c %a .flowfabric)" 700 'mode of the directory'
 equal "$(stat -c %a .flowfabric/flowfabric.db)" 600 'mode of the file'

@@ -18,18 +18,18 @@ tail=$!
 events=$!
 ids="$run $tail $events"
 until_true 20 grep -q one tailed || fail "tail shows nothing: $(cat tail.err)"
-until_true 20 grep -q success ended || fail "events shows nothing: $(cat ended.err)"
+until_true 20 grep -q completed ended || fail "events shows nothing: $(cat ended.err)"
 has ended.err "this directory's store"
 equal "$(lines ended.err)" 1 'notes'
 expect 0 get "$id"
-has out active
+has out running
 touch go
 wait $tail
 equal $? 0 'the follower of a line that completed'
 equal "$(cat tailed)" 'one
 two'
 wait $run || fail "the run failed: $(cat run.err)"
-until_true 20 grep -qF "$id" ended || fail 'the end of line 1 is not seen'
+until_true 20 grep -qF "$(plain "$id")" ended || fail 'the end of line 1 is not seen'
 kill $events
 
 # every verb that takes an id
@@ -39,9 +39,9 @@ equal "$(cat out)" "$(cat tailed)" 'the result'
 expect 3 summary "$id"
 has err 'no summary'
 expect 1 signal "$id" go
-has err 'not suspended'
+has err 'no longer accepts signals'
 expect 1 approve "$id" --by ann
-has err 'not suspended'
+has err 'no longer accepts signals'
 expect 0 replay "$id"
 expect 0 cancel "$id"
 has out cancelled
@@ -76,7 +76,7 @@ id=$(json out '["execution_id"]')
 kill -9 $run
 wait $run 2>/dev/null
 expect 0 get "$id"
-has out active
+has out running
 
 # --url, $FF_URL and another directory mean what they say
 expect 3 get "$id" --url "sqlite:$work/data/flowfabric.db"

@@ -260,7 +260,7 @@ TOKEN=$canary ask POST "/v1/executions/$id/attempt/suspend" "{\"handle\":$handle
 has answer '200 {"Suspended":'
 sed 's/.*"waitpoint_token":"\([^"]*\)".*/\1/' answer >token
 expect 0 --url "$url" signal "$id" ok --waitpoint "$waitpoint" --token-file token
-has out resume_condition_satisfied
+has out 'resumed the run'
 expect 4 --url "$url" get "$id"
 has err unauthorized
 rm answer token

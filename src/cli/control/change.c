@@ -201,7 +201,9 @@ void cli_change_repeat(struct change *change, size_t index) {
 static void show_chosen(struct change *change, const struct ff_execution *e) {
   if (change->cli->format == CLI_TABLE)
     printf("%s  %s\n", cli_id(e->execution_id.text, (char[FF_ID_MAX]){0}),
-           cli_status_word(e, change->selection.details));
+           change->selection.details
+               ? cli_status_word(e, change->selection.details)
+               : cli_read_status(change->cli, e->execution_id.text, e->public_state));
   else cli_list_item(list_of(change), cli_described("query_executions", "executions"), e);
 }
 

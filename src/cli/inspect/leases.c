@@ -30,7 +30,7 @@ static void add(struct listing *l, const struct ff_expired_lease *lease) {
     cli_list_item(&l->list, cli_described("list_expired_leases", "entries"), lease);
     return;
   }
-  snprintf(attempt, sizeof(attempt), "%" PRIu32, lease->attempt_index);
+  snprintf(attempt, sizeof(attempt), "%" PRIu32, lease->attempt_index + 1);
   const char *cells[] = {lease->execution_id.text,
                          cli_line(lease->worker_instance_id, instance, sizeof(instance)),
                          cli_time_text(lease->expires_at_ms, until), attempt};

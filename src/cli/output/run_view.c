@@ -266,6 +266,8 @@ void cli_show_run(struct cli *cli, const struct ff_describe_run_result *run) {
   show_str("task", x->execution_kind);
   cli_show(stdout, "status", cli_status_word(x, &run->details));
   show_why(cli, x);
+  if (x->blocking_reason == FF_blocking_reason_waiting_for_capable_worker)
+    show_str("detail", x->blocking_detail);
   bool child_failed = show_cause(cli, run);
   cli_show_warnings(run->warnings);
   cli_show(stdout, "run", x->execution_id.text);

@@ -32,6 +32,7 @@ char *cli_plain_ids(char *text) {
     char *uuid = at + 4 + digits;
     if (!digits || strncmp(uuid, "}:", 2) != 0 || strspn(uuid + 2, "0123456789abcdef-") < UUID_LEN)
       continue;
+    if (at > text && at[-1] == ':') continue; /* part of a cursor */
     memmove(at, at + 4, digits);
     at[digits] = '.';
     memmove(at + digits + 1, uuid + 2, strlen(uuid + 2) + 1);

@@ -202,7 +202,7 @@ const char *run_url(const struct run *run, char *out, size_t out_size) {
 
 void run_flow_show_question(struct run *run, const struct run_line *line) {
   char text[300], url[2 * PATH_MAX];
-  run_show_event(run, line, "asks: %s\n  ff approve '%s' --url %s",
+  run_show_event(run, line, "asks: %s\n  ff approve %s --url %s",
                  cli_line(line->job->step->approve, text, sizeof(text)), line->id.text,
                  run_url(run, url, sizeof(url)));
 }

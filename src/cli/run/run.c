@@ -94,7 +94,8 @@ void run_reopen(struct run *run, struct run_line *line) {
 /* "exit 3\n…\nlast output" as a worker stored it. */
 static void settle_by_reason(struct run *run, struct run_line *line, const struct ff_execution *e,
                              const char *word) {
-  struct ff_str reason = cli_reason(cli_run_reason(e));
+  struct ff_str reason = cli_run_reason(e);
+  if (run->cli->format == CLI_TABLE) reason = cli_reason(reason);
   char how[128], last[512] = "", short_how[96];
   const char *newline = reason.len ? memchr(reason.ptr, '\n', reason.len) : NULL;
   size_t first = newline ? (size_t)(newline - reason.ptr) : reason.len;

@@ -2,11 +2,11 @@
 # Common mistakes get a message that names the cause.
 . "$(dirname "$0")/../lib.inc"
 
-expect 0 submit mial --key typo -o wide
-has err 'no worker has registered the task "mial"'
+on_terminal submit mial --key typo
+has out 'no worker has registered the task "mial"'
 expect 0 call register_worker '{"worker_id":"w","worker_instance_id":"w-1","lanes":["mail"],"liveness_ttl_ms":3600000}'
-expect 0 submit mail -o wide
-hasnt err 'no worker'
+on_terminal submit mail
+hasnt out 'no worker'
 
 expect 0 cancel typo
 expect 1 priority typo 5

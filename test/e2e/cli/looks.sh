@@ -51,7 +51,7 @@ PY
   expect 0 --url "$url" call create_flow_graph - <flow.json
   for look in "get $id" "why $id" 'list --limit 20' 'list --lane images --limit 20' 'list --state waiting --limit 20' \
     'list --state failed' 'list --state active,delayed' 'list --state suspended' 'list --kind mail' 'list --tag a=b' \
-    'flow list' "flow members $flow --limit 20" "flow edges $flow" lanes leases doctor; do
+    'flow list' "flow members $flow --limit 20" "flow edges $flow" "lanes -o json" leases doctor; do
     # shellcheck disable=SC2086
     echo "$(rows $look) ${look%% \{*}"
   done

@@ -47,9 +47,8 @@ sed -n 's/^list them: ff //p' out >rest
 sed -n 's/^retry them: ff //p' out >again
 grep -q 'kept until 20' out || fail "how long it is kept is not said: $(cat out)"
 eval "'$FF' $(cat rest)" >out 2>err || fail "not to be copied: $(cat rest)"
-# line 2 is named, and until when it is there
+# line 2 is named
 grep -q ' 2  *exit 1' out || fail "no line is named: $(cat out)"
-grep -q 'failed runs are deleted after their retention period' err || fail 'how long it is kept is not said'
 eval "'$FF' $(cat again)" >out 2>err
 grep -q '2 lines: 1 completed, 1 failed' out || fail "not to be copied: $(cat again)"
 "$FF" run -q "jobs of ann's.txt" --retries 0 >out 2>err
@@ -72,6 +71,6 @@ wait $run
 (
   unset USER LOGNAME
   "$FF" approve "$id" >out 2>err
-  has err 'not suspended'
+  has err 'no longer accepts signals'
 ) || exit 1
 echo 'shown: ok'

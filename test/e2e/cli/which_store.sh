@@ -138,7 +138,7 @@ for store in --memory --file=my.db; do
   sed -n 's/.*in use: ff //p' err >copied
   eval "'$FF' $(cat copied)" >out 2>err || fail "not to be copied: $(cat copied)"
   has out completed
-  id=$(sed -n 's/^\({[^ ]*\).*/\1/p' out | head -n 1)
+  id=$(grep -oE '[0-9]+\.[0-9a-f-]{36}' out | head -n 1)
   expect 3 get "$id"
   has err 'other stores are in use'
   expect 0 submit any

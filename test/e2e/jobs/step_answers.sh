@@ -19,15 +19,15 @@ line answers 0 <<'EOT'
 i=0
 for answer in yes Yes true '"ok"' no No '{"approved":false}' nope ''; do
   i=$((i + 1))
-  echo "$answer" | ff send "$FF_EXECUTION_ID" ok$i - --key $i --url "sqlite:$PWD/work.db" >/dev/null
+  echo "$answer" | ff -q send "$FF_EXECUTION_ID" ok$i - --key $i --url "sqlite:$PWD/work.db" >/dev/null
   ff ask ok$i 'Deploy it?' --key $i >/dev/null
   printf %s $?
 done
 ff ask late 'Delete staging?' --key 1 --timeout 100ms
 ff send "$FF_EXECUTION_ID" late yes --answer --url "sqlite:$PWD/work.db" >/dev/null 2>late.err
-ff send "$FF_EXECUTION_ID" late plain --url "sqlite:$PWD/work.db" >/dev/null
+ff -q send "$FF_EXECUTION_ID" late plain --url "sqlite:$PWD/work.db" >/dev/null
 ff receive late --key plain --timeout 100ms >received
-ff send "$FF_EXECUTION_ID" late yes --key late --url "sqlite:$PWD/work.db" >/dev/null
+ff -q send "$FF_EXECUTION_ID" late yes --key late --url "sqlite:$PWD/work.db" >/dev/null
 ff ask late 'Delete production?' --key 2 --timeout 100ms
 echo " $?"
 EOT

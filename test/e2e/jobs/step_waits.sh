@@ -82,7 +82,7 @@ for what in works sleeps; do
   until_true 60 test -e begun.$what || fail "$(cat run.out)"
   rows $what.txt
   id=$(json rows.jsonl '["execution_id"]')
-  asleep() { "$FF" get "$id" | grep -q delayed; }
+  asleep() { "$FF" state "$id" | grep -q delayed; }
   [ $what = works ] || until_true 60 asleep || fail "$("$FF" get "$id")"
   expect 0 cancel "$id" --ask --reason 'changed my mind'
   wait $runner

@@ -249,7 +249,7 @@ def the_doctor_counts_a_backlog_or_marks_a_lower_bound(work):
         until(lambda: server.call("count_stuck_runs") and "400 runs of task ghost" in stuck_detail())
 
 
-def people_read_words_and_pipes_get_codes(work):
+def tables_have_words_and_json_has_codes(work):
     codes = set(re.findall(r'REASON\("(.*?)"', (SOURCE / "src/cli/output/reasons.def").read_text()))
     for enumeration in ("blocking_reason", "ownership_state", "sibling_cancel_reason", "signal_effect", "lease_event"):
         assert {word for word in words_of(enumeration) if "_" in word} <= codes, enumeration
@@ -268,14 +268,14 @@ def people_read_words_and_pipes_get_codes(work):
             text = ff_output("--url", server.origin, "-o", "wide", *command)
             statuses = words_of("run_status")
             assert set(re.findall(r"\b[a-z]+_[a-z_]+\b", text)) <= statuses, (command, text)
-        assert "operator_override" in ff_output("--url", server.origin, "get", killed.run)
-        assert "lease_revoked" in ff_output("--url", server.origin, "attempts", killed.run)
+        assert "operator_override" in ff_output("--url", server.origin, "get", killed.run, "--json")
+        assert "lease_revoked" in ff_output("--url", server.origin, "attempts", killed.run, "--json")
 
 
 run_cases(
     [
         every_wait_is_expected_or_raises_an_alarm,
         the_doctor_counts_a_backlog_or_marks_a_lower_bound,
-        people_read_words_and_pipes_get_codes,
+        tables_have_words_and_json_has_codes,
     ]
 )

@@ -82,18 +82,48 @@ def tables(server: Server) -> None:
     assert "k" * 100 in on_terminal(server, *listing, "-o", "wide", columns=80)
     assert "\x1b[31mfailed\x1b[0m" in on_terminal(server, *listing, NO_COLOR="")
     assert "\x1b" not in on_terminal(server, *listing, NO_COLOR="", TERM="dumb")
-    headings, row = rows(on_pipe(server, *listing))
-    assert headings == ["RUN", "STATE", "QUEUE", "TASK", "ATTEMPTS", "CREATED", "DETAIL"]
-    assert row[0].startswith("{fp:")
-    assert on_terminal(server, "submit", "thumbnail", "--queue", "images")[0].isdigit()
+    assert on_terminal(server, "submit", "thumbnail", "--queue", "images").startswith("{fp:")
     assert ["images", "active", "1", "0", "0", "0", "0", "0"] in rows(on_terminal(server, "queues"))
-    assert rows(on_pipe(server, "list", "--state", "queued", "--task", "thumbnail"))[1][1] == "queued"
+    assert rows(on_pipe(server, "list", "--state", "queued", "--task", "thumbnail"))[1][2] == "queued"
     on_pipe(server, "flow", "create", "nightly")
     assert rows(on_terminal(server, "flow", "list"))[1][0] == "nightly"
     on_pipe(server, "schedule", "put", "report", "0 9 1 1 *", "report")
     on_pipe(server, "schedule", "run", "report")
     schedule = rows(on_terminal(server, "schedule", "list", TZ="UTC"))[1]
     assert (schedule[1][-9:], schedule[3]) == ("09:00 UTC", "queued")
+
+
+def pipes_get_the_same_words(server: Server) -> None:
+    def words(text: str) -> list[str]:
+        """Ages and durations differ between two calls."""
+        return re.sub(r"\b[\d.]+ ?(ms|s|m|min|h)\b|\d\d:\d\d:\d\d", "", text).split()
+
+    worker = Worker(server, retries=10, backoff=SLOW)
+    apply(worker, worker.start(key="same-1"), save("quote"), {"type": "finish", "error": error("OSError")})
+    apply(worker, worker.start(key="same-2"), {"type": "wait", "name": "go", "signal": "go"}, {"type": "suspend"})
+    on_pipe(server, "submit", worker.name, "--key", "same-3", "--delay", "1d")
+    commands = [["list", "--task", worker.name], ["cancel", "--task", worker.name, "--dry-run"], ["stats", worker.name]]
+    commands += [["workers"], ["queues"], ["suspended"], ["leases"], ["flow", "list"], ["schedule", "list"]]
+    for command in ("get", "why", "steps", "attempts", "events", "state"):
+        commands += [[command, f"same-{number}"] for number in (1, 2, 3)]
+    for command in commands:
+        shown, piped = on_terminal(server, "-q", *command, columns=2000), on_pipe(server, "-q", *command)
+        assert words(shown) == words(piped), command
+
+
+def pipes_get_every_row(server: Server) -> None:
+    """A long table is printed in parts of 1,000 rows."""
+    for part, count in enumerate((1000, 1000, 1)):
+        runs = [{"task": "many", "key": f"many-{part}-{number}"} for number in range(count)]
+        server.ok("POST", "/v1/runs/batch", {"runs": runs})
+        headings, *listed = rows(on_pipe(server, "list", "--task", "many"))
+        assert headings[0] == "KEY" and len({row[0] for row in listed}) == len(listed) == 1000 * part + count
+    assert len(on_pipe(server, "list", "--task", "many", "-o", "jsonl").splitlines()) == 2001
+    *table, note = on_terminal(server, "list", "--task", "many").splitlines()
+    assert len(table) == 51 and "more runs match" in note
+    rest = on_pipe(server, "list", "--task", "many", "--cursor", note.rpartition("--cursor ")[2])
+    assert len(rest.splitlines()) == 1 + 2001 - 50
+    on_pipe(server, "cancel", "--task", "many", "--yes")
 
 
 def ids(server: Server) -> None:
@@ -167,17 +197,13 @@ def failed_child(server: Server) -> None:
         assert ["failed child", failed["id"]] in rows(shown), shown
         assert ["cause", "OSError: the payment service at payments.example.com closed"] in rows(shown), shown
         assert "StepFailed" not in shown, shown
-        assert "StepFailed" in on_pipe(server, command, "market")
     assert "shop.py" in on_terminal(server, "get", "market", "-o", "wide")
     children = on_terminal(server, "list", "--parent", "market", columns=80)
     assert sorted(row[0] for row in rows(children)) == ["KEY", "[ann]", "[bob]"], children  # and no retention note
-    assert "retention period" in server.ff("list", "--parent", "market").stderr
     assert f"{failed['id']} {child.name} [{key}]" in on_terminal(server, "retry", "market", "--dry-run")
     assert ["attempt", "1 (step: 2 of 2)"] in rows(on_terminal(server, "get", failed["id"]))
     assert [row[3] for row in rows(on_terminal(server, "steps", "market"))] == ["ATTEMPTS", "-", "-"]
-    assert [row[3] for row in rows(on_pipe(server, "steps", "market"))] == ["ATTEMPTS", "0", "0"]
     assert re.search("has no logs.*ff list --parent", on_terminal(server, "logs", "market"), re.DOTALL)
-    assert server.ff("logs", "market").stderr == ""
     on_pipe(server, "retry", "market")
     assert "Retry or rerun  " in on_terminal(server, "events", "market", columns=80)
 
@@ -206,7 +232,6 @@ def rerun(server: Server) -> None:
     apply(worker, worker.claim()["lease"], {"type": "finish"})
     earlier = [row[1] for row in rows(on_terminal(server, "get", "again")) if row[0] == "earlier result"]
     assert earlier == ['attempt 2: "second"', "attempt 1: 1"]
-    assert "earlier" not in on_pipe(server, "get", "again")
     on_terminal(server, "rerun", "again", USER="\udcff" * 600)  # an unusable name must not block the retry
     names = [row[2] for row in rows(on_terminal(server, "events", "again")) if row[1] == "Retry or rerun"]
     assert (names[:2], len(names)) == (["ann", "bo"], 3)
@@ -219,7 +244,6 @@ def backoff_and_logs(server: Server) -> None:
     why = on_pipe(server, "why", "hook")
     assert (["attempt", "1 of 11"] in rows(why), "shop.py" in why) == (True, False)
     assert rows(on_terminal(server, "attempts", "hook"))[1][:2] == ["1", "failed"]
-    assert rows(on_pipe(server, "attempts", "hook"))[1][:3] == ["0", "initial", "ended_failure"]
     last = [on_pipe(server, "logs", "hook", "--attempt=1", "-n", count) for count in "024"]
     assert last == ["", "two\nthree\n", "one\ntwo\nthree\n"]
     assert re.fullmatch(r"([-\d]{10} [:.\d]{12} (one|two|three)\n){3}", on_pipe(server, "logs", "hook", "--timestamps"))
@@ -251,7 +275,7 @@ def agent_steps(server: Server) -> None:
     apply(worker, worker.start(key="agent"), *saves, ask, {"type": "suspend", "after": len(saves)})
     labels = [row[0] for row in rows(on_terminal(server, "steps", "agent"))[1:-1]]
     assert labels == ["Model call 1", "Tool find (bot)", "train.model", "Approval for refund"], labels
-    for table in on_pipe(server, "steps", "agent"), on_terminal(server, "steps", "agent", "-o", "wide"):
+    for table in on_pipe(server, "steps", "agent", "-o", "wide"), on_terminal(server, "steps", "agent", "-o", "wide"):
         assert [row[0] for row in rows(table)[1:]] == [*keys, approval]
     on_pipe(server, "cancel", "agent")
 
@@ -261,7 +285,6 @@ def named_approval(server: Server) -> None:
     asks = [{"type": "wait", "name": name, "signal": name, "question": "OK?"} for name in ("delete", "send")]
     apply(worker, worker.start(key="tools"), *asks, {"type": "suspend"})
     assert ["tools", worker.name] in [row[:2] for row in rows(on_terminal(server, "suspended"))]
-    assert rows(on_pipe(server, "suspended"))[0] == ["RUN", "REASON", "SINCE", "UNTIL"]
     misspelled = server.ff("approve", "tools", "--name", "sned")
     assert (misspelled.returncode, "it is waiting for 'delete', 'send'" in misspelled.stderr) == (1, True)
     assert "unread" not in on_pipe(server, "why", "tools")
@@ -278,8 +301,8 @@ def named_approval(server: Server) -> None:
     assert get(server, "runs/typo")["unread_signals"] == {"name": "snd", "count": 2}
     assert "unread_signals" not in get(server, "runs/tools")
     assert "unread_signal" not in on_pipe(server, "why", "typo")
-    piped = server.ff("send", "typo", "later")
-    assert (piped.returncode, piped.stdout, piped.stderr) == (0, "accepted\n", "")
+    sent = server.ff("send", "typo", "later")
+    assert sent.stdout == "accepted\n" and "it was only stored" in sent.stderr
     server.operation("cancel_execution", execution_id=get(server, "runs/typo")["id"])
     assert get(server, "runs/typo")["unread_signals"]["count"] == 3
 
@@ -307,10 +330,10 @@ def history(server: Server) -> None:
     ]
     spent = r"^time +\S+s queued, \S+s running, \S+s waiting$"
     assert re.search(spent, on_terminal(server, "get", "story"), re.MULTILINE)
-    assert rows(on_pipe(server, "events", "story"))[1][2:4] == ["acquired", "0"]
+    assert rows(on_pipe(server, "events", "story", "--limit", "9"))[1][2:4] == ["acquired", "0"]
     assert rows(on_terminal(server, "steps", "story"))[1][-1] == f'yes (by {ACTOR} as "ann")'
-    assert rows(on_pipe(server, "steps", "story"))[1][-1] == "yes"
-    assert rows(on_pipe(server, "stats", worker.name, "--period", "1h30m"))[-1][2] == "1"
+    stats = json.loads(on_pipe(server, "stats", worker.name, "--period", "1h30m", "--json"))
+    assert stats["total"]["started"] == 1
     assert len(rows(on_pipe(server, "list", "--task", worker.name, "--newer", "1h30m"))) == 2
     assert [server.ff("list", "--newer", age).returncode for age in ("1w", "1h30", "1h 30m", "")] == [0, 2, 2, 2]
 
@@ -349,7 +372,7 @@ def flow_history(server: Server) -> None:
 
 
 def waits(server: Server) -> None:
-    """The history names the reason for a wait, and a pipe gets the low-level event."""
+    """The history names the reason for a wait, and JSON has the low-level event."""
     sleep = {"type": "wait", "name": "trial", "duration_ms": HOUR_MS}
     signal = {"type": "wait", "name": "payment", "signal": "paid"}
     child = {"type": "start_child", "name": "part", "task": "part"}
@@ -364,7 +387,7 @@ def waits(server: Server) -> None:
         worker, key = Worker(server, retries=3, backoff=SLOW), f"wait-{number}"
         apply(worker, worker.start(key=key), *commands, {"type": "suspend"})
         assert rows(on_terminal(server, "events", key))[-1][1:] == [label, "-", detail]
-        assert "worker_delay" in on_pipe(server, "events", key)
+        assert "worker_delay" in on_pipe(server, "events", key, "--json")
     assert number == 4
 
 
@@ -387,7 +410,6 @@ def workers(server: Server) -> None:
     headings, *listed = rows(on_terminal(server, "workers", columns=80))
     assert headings[:4] == ["WORKER", "SLOTS", "TASKS", "LAST SEEN"]
     assert ["web-1:4711", "12", worker.name] in [row[:3] for row in listed]
-    assert rows(on_pipe(server, "workers"))[0][:2] == ["INSTANCE", "WORKER"]
 
 
 def queue_of_the_task(server: Server) -> None:
@@ -431,17 +453,14 @@ def one_status(server: Server) -> None:
     for status, command in causes.items():
         apply(worker, worker.start(key=status), command, {"type": "suspend"})
         run_id = get(server, f"runs/{status}")["id"]
-        assert on_terminal(server, "state", status) == f"{status}\n"
         assert f"{run_id} is {status}" in on_terminal(server, "result", status, status=3)
         assert f"{run_id} is {status}; use" in on_terminal(server, "signal", status, "other", status=1)
         assert f"{run_id} is still {status}" in on_terminal(server, "wait", status, "--timeout=0", status=5)
         assert [run_id, status] in rows(on_terminal(server, "cancel", "--task", worker.name, "--dry-run"))
     assert on_pipe(server, "state", "sleeping") == "delayed\n"
-    assert re.search(r" \d+\.\S+ is delayed, not suspended;", server.ff("signal", "sleeping", "other").stderr)
     top = ("top", "--once", "--timeout", "2m")
     waiting = "1 retrying, 1 awaiting_approval, 1 sleeping"
     assert [worker.name, "0", "0", "-", "active", waiting] in rows(on_terminal(server, *top))
-    assert rows(on_pipe(server, *top))[2][:5] == ["QUEUE", "WAITING", "RUNNING", "DELAYED", "BLOCKED"]
 
 
 def flow_statuses(server: Server) -> None:
@@ -452,8 +471,6 @@ def flow_statuses(server: Server) -> None:
     on_pipe(server, "queues", "pause", "etl")
     shown = rows(on_terminal(server, "flow", "show", flow))[1:]
     assert [row[1] for row in shown] == ["STATUS", "paused", "awaiting_dependencies"]
-    piped = rows(on_pipe(server, "flow", "show", flow))[1:]
-    assert [row[1] for row in piped] == ["STATE", "waiting", "waiting_children"]
     dump, load = (get(server, "runs", task=task)["runs"][0]["id"] for task in ("dump", "load"))
     why = rows(on_terminal(server, "why", load))
     assert ["status", "awaiting_dependencies"] in why
@@ -464,10 +481,9 @@ def first_line_of_error(server: Server) -> None:
     worker = Worker(server)
     apply(worker, worker.start(key="traceback"), give_up("post"))
     run_id = get(server, "runs/traceback")["id"]
-    for options in ((), ("--json",)):  # standard error is for people even if standard output is not
+    for options in ((), ("--json",)):
         shown = on_terminal(server, "result", "traceback", *options, status=3)
         assert [text in shown for text in (run_id, "KeyError", "shop.py")] == [True, True, False]
-    assert "shop.py" in server.ff("result", "traceback").stderr
     assert server.ff("input", f"0.{uuid4()}").returncode == 3
 
 
@@ -476,7 +492,6 @@ def backlog(server: Server) -> None:
     shown = on_terminal(server, "stats", "stuck")
     assert ["backlog", "2 queued"] in rows(shown)
     assert f"{oldest}, created " in shown
-    assert "backlog" not in on_pipe(server, "stats", "stuck")
 
 
 def step_time(server: Server) -> None:
@@ -485,7 +500,6 @@ def step_time(server: Server) -> None:
     quick, post = (row[5] for row in rows(on_terminal(server, "steps", "timed"))[1:])
     assert quick == "12ms"
     assert re.fullmatch(r"≥250ms \+ ≤\w\S* backoff", post), post
-    assert rows(on_pipe(server, "steps", "timed"))[1][5] == "0.0s"
 
     worker = Worker(server, retries=3, backoff=SLOW)
     apply(worker, worker.start(key="resumed"), fail("post", took_ms=2 * HOUR_MS), {"type": "suspend"})
@@ -495,7 +509,8 @@ def step_time(server: Server) -> None:
 
 
 def limits(server: Server) -> None:
-    assert on_pipe(server, "limit", "set", "api", "--each", "--running=20", "--per=1m=500") == "api:*  created\n"
+    created = on_pipe(server, "limit", "set", "api", "--each", "--running=20", "--per=1m=500")
+    assert created.startswith("api:*  created\n")
     assert rows(on_pipe(server, "limit", "update", "api:acme", "--running=30"))[1:] == [
         ["before", "--running 20 --per 1m=500"],
         ["after", "--running 30 --per 1m=500"],
@@ -516,4 +531,5 @@ if __name__ == "__main__":
         cases = [tables, ids, retry, backoff_and_logs, signals, named_approval, history, queue_of_the_task, limits]
         cases += [one_status, flow_statuses, first_line_of_error, backlog, step_time, agent_steps]
         cases += [limit_of_runs_without_a_queue]
-        run_cases(started, [*cases, failed_child, hints, answers, flow_history, waits, cleared_backoff, workers, rerun])
+        cases += [failed_child, hints, answers, flow_history, waits, cleared_backoff, workers, rerun]
+        run_cases(started, [*cases, pipes_get_the_same_words, pipes_get_every_row])

@@ -126,7 +126,7 @@ def interrupted_steps(server: Server) -> None:
     assert statuses("-o", "wide") == [("quote", "completed"), ("book", "running")]
     assert "1 saved; book running" in printed("get", "trip")
     worker.post("leave", crashed=True)
-    assert statuses() == [("quote", "done"), ("book", "interrupted")]
+    assert statuses() == [("quote", "completed"), ("book", "interrupted")]
     assert "1 saved; book interrupted" in printed("get", "trip", "-o", "wide")
     printed("cancel", "trip")
     plan = printed("retry", "--dry-run", "trip")

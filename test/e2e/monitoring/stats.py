@@ -63,7 +63,7 @@ def check_command_line(server):
     run(server, HOSTILE_TASK)
     table = ff(server, "stats").stdout
     assert "\x1b" not in table
-    rows = {line.split()[0]: line.split()[1:] for line in table.splitlines()}
+    rows = {line.split()[0]: line.split()[1:] for line in table.splitlines() if line}
     assert rows["send"][:4] == ["3", "1", "25.0%", "0"], table
     assert rows["total"][:2] == ["5", "1"], table
     assert json.loads(ff(server, "stats", "send", "-o", "json").stdout)["total"]["started"] == 4

@@ -73,16 +73,17 @@ def intercepting(server: Server, after_call: Callable[[str], None]) -> Iterator[
 def an_interrupted_cancellation_can_be_repeated(server: Server) -> None:
     flood(server, "import", 9)
     ids, other = list_ids(server, "--task=import"), server.submit("export")
+    shown = [one.removeprefix("{fp:").replace("}:", ".") for one in ids]
     cancel = "cancel", "--task=import", "--yes"
     with temporary_folder() as folder, start_ff(server.port, *cancel, TMPDIR=str(folder)) as ff:
-        assert ff.stdout and ff.stdout.readline().split() == [ids[0], "cancelled"]  # the full pipe now blocks ff
+        assert ff.stdout and ff.stdout.readline().split() == [shown[0], "cancelled"]  # the full pipe now blocks ff
         assert not list(folder.glob("ff-runs-*")), "the temporary file must not outlive ff"
         ff.send_signal(signal.SIGINT)
         assert ff.wait() != 0
     repeated = server.ff(*cancel)
     rest = [line.split()[0] for line in repeated.stdout.splitlines()]
     assert repeated.returncode == 0 and f"5000 of {len(rest)} processed" in repeated.stderr, repeated.stderr
-    assert set(rest) < set(ids) and rest[-PAGE:] == ids[-PAGE:]
+    assert set(rest) < set(shown) and rest[-PAGE:] == shown[-PAGE:]
     assert list_ids(server, "--task=import", "--status=cancelled") == ids
     assert get(server, other)["status"] == "queued"
     assert "no matching runs" in server.ff(*cancel).stderr

@@ -18,8 +18,7 @@ def the_list_of_steps_shows_an_undo_until_the_retry(server: Server) -> None:
     assert undos() == ["started", None]
     shop.do(save("refund"), DONE)
     assert undos() == ["completed", None]
-    assert "completed, undone" in server.ff("steps", run, "-o", "wide").stdout
-    assert "the undo of step charge has completed" in server.ff("steps", run).stderr
+    assert "completed, undone" in server.ff("steps", run).stdout
     server.ok("POST", f"/v1/runs/{run}/retry", {})
     shop.resume(save("charge"), DONE)
     assert undos() == [None, None]

@@ -203,7 +203,7 @@ def loops(store: Store) -> None:
         for part in f"publisher's run {run}", "started echo", f"{run} cancelled echo", "woken ping", f"{first} ping":
             assert part in shown, shown
         assert ff(*command, first[:-12] + "0" * 12).returncode == 3
-        for words in (["ping"], [first, "--name", "ping"], ["-n", "1001"]):
+        for words in (["ping"], [first, "--name", "ping"], ["-n", "0"]):
             assert ff(*command, *words).returncode == 2
 
 

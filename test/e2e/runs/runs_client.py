@@ -234,8 +234,7 @@ def check_command_line(server: FfServer) -> None:
     assert "debounced (2 submissions)" in ff_output(*url, "why", "doc")
     shown = json.loads(ff_output(*url, "get", "doc", "-o", "json"))
     assert shown.items() >= {"public_state": "delayed", "status": "scheduled", "key": "doc", "parent": None}.items()
-    assert ff_output(*url, "list", "--status", "scheduled").split()[1] == "STATUS"
-    assert ff_output(*url, "list", "--state", "delayed").split()[1] == "STATE"
+    assert "doc  index  scheduled" in ff_output(*url, "list", "--status", "scheduled", "--task", "index")
     (child,) = json.loads(ff_output(*url, "list", "--parent", "o-1", "-o", "json"))
     assert child["parent"][-36:] == get(server, "/o-1")["id"][-36:]
 

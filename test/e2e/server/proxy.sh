@@ -21,14 +21,12 @@ expect 0 run --url "http://127.0.0.1:$port" jobs.txt
 python3 "$(dirname "$0")/proxy.py" "$port" 2.1 >slow 2>err &
 ids="$ids $!"
 until_true 20 test -s slow || fail 'no proxy'
-expect 0 -q --url "http://127.0.0.1:$(cat slow)" list --kind ff-run
-has err 'the scan timed out'
-expect 0 -q --url "$url" list --limit 1 -o jsonl
-queue=$(sed 's/.*"lane_id":"\([^"]*\)".*/\1/' out)
-expect 0 -q --url "http://127.0.0.1:$(cat slow)" list --queue "$queue"
-has err 'the scan timed out'
-expect 0 -q --url "$url" list -o json
-has err 'more runs match'
+on_terminal -q --url "http://127.0.0.1:$(cat slow)" list --kind ff-run
+has out 'the scan timed out'
+on_terminal -q --url "$url" list -o json
+has out 'more runs match'
+expect 0 -q --url "http://127.0.0.1:$(cat slow)" list --kind ff-run # a pipe waits for every run
+equal "$(lines out)" 52
 expect 0 -q --url "$url" list --limit 1
 equal "$(cat err)" '' 'notes of -q'
 echo ok

@@ -173,7 +173,7 @@ def transaction_poolers(work: pathlib.Path) -> None:
             with running(pooler), concurrent.futures.ThreadPoolExecutor(size) as pool:
                 list(pool.map(postgres.sql, [session_state] * size, [url] * size))
                 run_id = ff_output("--url", url, "submit", "mail")
-                assert run_id in ff_output("--url", f"{url}?mode=ro", "get", run_id)
+                assert run_id in ff_output("--url", f"{url}?mode=ro", "get", run_id, "--json")
                 for state in pool.map(postgres.sql, [session_state] * size, [url] * size):
                     assert state.endswith("||0|"), (settings, state)
             checked += 1

@@ -76,7 +76,7 @@ def pooled_engines_keep_copies_safe(work):
             until(lambda: accepts_writes(server))
         ff_output("backup", "--url", url, f"{work}/backup.ffdump")
         ff_output("restore", "--url", f"{url}?schema=restored", f"{work}/backup.ffdump")
-        assert run_id in ff_output("--url", f"{url}?schema=restored", "get", run_id)
+        assert run_id in ff_output("--url", f"{url}?schema=restored", "get", run_id, "--json")
         assert postgres.sql("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == "0"
 
         def move_as_if_expired():

@@ -78,25 +78,26 @@ def case_shards(work: pathlib.Path) -> None:
 
 
 def case_commands(work: pathlib.Path) -> None:
-    """A table for people includes the runs without a queue, but a script or a change needs a flag."""
+    """A run without a queue belongs to its task's queue in tables, in JSON and in commands that change runs."""
     with serving(f"sqlite:{work}/runs.db", work) as server:
         url = ("--url", server.origin)
 
         def count_queued(queue: str) -> int:
-            return ff(*url, "list", "--queue", queue, "-o", "wide").stdout.count(" queued ")
+            return ff(*url, "list", "--queue", queue).stdout.count(" queued ")
 
         register(server, idle_tasks=1)
         post(server, "runs/batch", runs=[{"task": "encode"}, {"task": "encode", "queue": "video"}, {"task": "idle0"}])
-        assert (count_queued("video"), count_queued("default")) == (2, 2)
-        listing = (*url, "list", "--queue", "video")
-        assert ff(*listing).stdout.count(" waiting ") == len(json.loads(ff(*listing, "--json").stdout)) == 1
-        assert len(json.loads(ff(*listing, "--json", "--include-task-queue").stdout)) == 2
-        assert "1 skipped because only their task" in ff(*url, "cancel", "--queue", "video", "--yes").stderr
-        assert (count_queued("video"), count_queued("default")) == (1, 2)
-        assert "would be offered" in ff(*url, "claim-test", "--queue", "video", "-o", "wide").stdout
-        assert "requires --queue" in ff(*url, "cancel", "--task", "encode", "--include-task-queue", "--yes").stderr
-        ff(*url, "cancel", "--queue", "video", "--include-task-queue", "--yes")
-        assert (count_queued("video"), count_queued("default")) == (0, 1)
+        queues = "video", "default", "idle0"
+        assert [*map(count_queued, queues)] == [2, 0, 1]
+        listing = (*url, "list", "--queue", "video", "--json")
+        assert len(json.loads(ff(*listing).stdout)) == len(json.loads(ff(*listing, "--include-task-queue").stdout)) == 2
+        assert "would be offered" in ff(*url, "claim-test", "--queue", "video").stdout
+        post(server, "runs", task="unregistered")
+        ff(*url, "cancel", "--queue", "default", "--yes")
+        assert [*map(count_queued, queues)] == [2, 0, 1]
+        assert " cancelled " in ff(*url, "list", "--task", "unregistered").stdout
+        ff(*url, "cancel", "--queue", "video", "--yes")
+        assert [*map(count_queued, queues)] == [0, 0, 1]
 
 
 if __name__ == "__main__":

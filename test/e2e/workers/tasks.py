@@ -77,8 +77,8 @@ def routes(server: Server) -> None:
 def command_line(server: Server) -> None:
     nightly = {"name": "nightly", "retries": 4, "schedules": [{"cron": "@yearly"}]}
     register(server, "web", [nightly], host="web-\x1b[2J1", pid=4711, sdk="test/1.0", slots=12)
-    (row,) = [line for line in server.ff("workers").stdout.splitlines() if line.startswith("web ")]
-    assert row.split()[-4:] == ["4711", "test/1.0", "12", "nightly"]
+    (row,) = [line for line in server.ff("workers").stdout.splitlines() if line.startswith("web-")]
+    assert ":4711 " in row and row.split()[2:4] == ["12", "nightly"] and row.endswith("test/1.0"), row
     assert "\x1b" not in row
     (worker,) = [w for w in json.loads(server.ff("workers", "-o", "json").stdout) if w["worker_instance_id"] == "web"]
     assert (worker["pid"], worker["slots"], worker["tasks"], worker["lanes"]) == (4711, 12, ["nightly"], ["nightly"])
