@@ -39,7 +39,7 @@ struct ff_task_definition {
   uint64_t retention_ms;              /* of finished runs; 0 = the engine's default */
   uint32_t batch_size;                /* at most 1,000; 0 = the task takes no batches */
   uint64_t batch_wait_ms;             /* at most a day */
-  struct ff_str input_schema FF_JSON; /* JSON of up to 256 KiB, which is stored and not enforced */
+  struct ff_str input_schema FF_JSON; /* JSON of up to 256 KiB, which check_input and edit_run use */
 };
 struct ff_task_definitions {
   const struct ff_task_definition *items;

@@ -150,6 +150,10 @@ static enum ff_rc read_answer(const struct op_info *info, const struct answer *a
     wire_error_read(a->status, body, a->retry_after_ms, arena, &told);
     if (told.rc == FF_TRANSPORT && !told.detail[0])
       snprintf(told.detail, sizeof told.detail, "the server's store failed; see the server log");
+    if (a->status == 404 && strcmp(told.detail, "no such route") == 0)
+      (void)error_set(&told, FF_CODE_unavailable,
+                      "the server has no operation %s; correct the URL, or upgrade ff-server",
+                      info->name);
     if (e) *e = told;
     return told.rc;
   }

@@ -129,7 +129,7 @@ has err execution_not_terminal
 expect 1 list --cursor nonsense
 expect 5 wait "$id" --timeout 200ms
 has err timeout
-expect 1 cancel "$id" nonsense --yes
+expect 3 cancel "$id" nonsense --yes
 has out cancelled
 expect 1 call set_lane_state lane_id=default state=nonsense
 

@@ -41,7 +41,7 @@ has err 'no summary'
 expect 1 signal "$id" go
 has err 'no longer accepts signals'
 expect 1 approve "$id" --by ann
-has err 'no longer accepts signals'
+has err 'has no pending approval'
 expect 0 replay "$id"
 expect 0 cancel "$id"
 has out cancelled

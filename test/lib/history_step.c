@@ -101,7 +101,8 @@ DRAW(find_executions) {
 
 DRAW(resolve_run) {
   UNUSED;
-  x->run = pick_name(h);
+  x->run = chance(h, 50) ? pick_execution(h, a) : pick_idempotency_key(h);
+  if (chance(h, 50)) x->run = text_cut(x->run, 14 + dice(h, 20));
 }
 
 DRAW(check_input) {

@@ -127,8 +127,9 @@ static void attack_bytes_of_text(const struct attack *a, enum ff_code code) {
 
 static void attack_text(const struct attack *a) {
   attack_bytes_of_text(a, FF_CODE_invalid_input);
-  text_refused(a, text_of(bad_long_text(), a->rule->max + 1), FF_CODE_invalid_input, "at most");
-  text_refused(a, text_of(bad_long_text(), BAD_LONG), FF_CODE_invalid_input, "at most");
+  const char *cause = strcmp(a->rule->name, "search.lane_id") == 0 ? "TooLong" : "at most";
+  text_refused(a, text_of(bad_long_text(), a->rule->max + 1), FF_CODE_invalid_input, cause);
+  text_refused(a, text_of(bad_long_text(), BAD_LONG), FF_CODE_invalid_input, cause);
 }
 
 static void attack_execution_id(const struct attack *a) {

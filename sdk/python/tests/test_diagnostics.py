@@ -1,11 +1,13 @@
 """What the logs and errors say about common mistakes and failures."""
 
 import dataclasses
+import datetime
+import json
 from collections.abc import Iterator, Sequence
 from typing import Any, TypedDict
 
 import pytest
-from flowfabric import App, BadValue, RunFailed, Task, TestApp
+from flowfabric import App, BadValue, FlowFabricError, RunFailed, Task, TestApp
 from helpers import DEADLINE_S, log_of, until
 
 
@@ -81,6 +83,19 @@ def test_a_batch_task_can_use_type_aliases(app: TestApp) -> None:
     runs = shout.submit_many(shout.call(Event(page)) for page in "ab")
     assert [run.result(timeout=DEADLINE_S) for run in runs] == [Event("A"), Event("B")]
     assert app.client.request("GET", "/v1/tasks/shout")["input_schema"]["required"] == ["page"]
+
+
+def test_an_input_is_checked_against_the_declared_parameters(app):
+    @app.task
+    def upload(task: Task, content: bytes, day: datetime.date | None = None) -> int:
+        return len(content)
+
+    assert upload.submit(b"abc").result(timeout=DEADLINE_S) == 3
+    schema = app.client.request("GET", "/v1/tasks/upload")["input_schema"]
+    assert schema["properties"]["content"] == {"type": "string", "contentEncoding": "base64"}
+    body = {"task": "upload", "check_input": True, "input": {"content": "YWJj", "day": "2027-02-30"}}
+    with pytest.raises(FlowFabricError, match="`day` must be a valid date or null"):
+        app.client.request("POST", "/v1/runs", json.dumps(body).encode())
 
 
 def test_a_timeout_in_place_of_the_signal_type_fails_the_run(app: TestApp) -> None:

@@ -134,6 +134,9 @@ export class App extends Client {
     checkOptions(options, ["running", "open", "per", "each"]);
     encode(options, "options"); // rejects NaN, which would be sent as null and mean no limit
     const { running, open, per = {}, each } = options;
+    for (const [bound, most] of Object.entries({ running, open })) {
+      if (most === 0) throw new BadValue(bound, "must be at least 1, got 0", "omit the option for no limit");
+    }
     const seconds = (size: string) => milliseconds(size as Duration, "per") / 1000;
     const windows = Object.entries(per).map(([size, most]) => `${seconds(size)}s=${most}`);
     const fields = { name: each ? `${name}:*` : name, running, open, per: windows.join() || undefined };

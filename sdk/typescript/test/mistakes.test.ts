@@ -193,3 +193,7 @@ test("a class with a static name is a contract, although it is a function", asyn
   app.task("receipt", () => "sent");
   assert.equal(await app.task("checkout", (task) => task.run("send", Receipt, undefined)).run(), "sent");
 });
+
+test("a limit of 0 is rejected instead of meaning no limit", () => {
+  assert.throws(() => app.limit("stopped", { running: 0, open: 5 }), { field: "running" });
+});

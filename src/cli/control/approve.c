@@ -4,6 +4,7 @@
 #include "cli/args.h"
 #include "cli/operation.h"
 #include "cli/output/out.h"
+#include "cli/output/reasons.h"
 #include "cli/output/style.h"
 #include "question.h"
 
@@ -35,18 +36,17 @@ static void print_json(const struct ff_answer_approval_result *r) {
 static void print_answer(struct cli *cli, const char *id, const struct ff_answer_approval_args *a,
                          const struct ff_answer_approval_result *r) {
   char name[160];
-  char by[300];
-  const char *run = cli_id(id, (char[FF_ID_MAX]){0});
-  cli_line(r->name, name, sizeof name);
-  if (r->outcome == FF_outcome_duplicate) {
-    cli_print_line("%s has already %s %s of run %s", cli_line(a->sender, by, sizeof by),
-                   a->reject ? "rejected" : "approved", name, run);
+  if (r->outcome == FF_outcome_resumed) {
+    cli_print_line("%s %s of run %s", a->reject ? "Rejected" : "Approved",
+                   cli_line(r->name, name, sizeof name), cli_id(id, (char[FF_ID_MAX]){0}));
+    cli_note_pause(cli, id);
     return;
   }
-  cli_print_line("%s %s of run %s", a->reject ? "Rejected" : "Approved", name, run);
+  const char *effect = r->effect ? cli_reason_c(ff_word(FF_WORD_signal_effect, r->effect)) : "";
+  cli_print_line("%s  %s", ff_word(FF_WORD_outcome, r->outcome),
+                 r->outcome == FF_outcome_duplicate ? r->signal_id.text : effect);
   fflush(stdout);
-  if (r->outcome == FF_outcome_resumed) cli_note_pause(cli, id);
-  else cli_note(cli, "ff: note: this answer did not resume the run; see `ff why RUN`");
+  cli_note(cli, "ff: note: this answer did not resume the run; see `ff why RUN`");
 }
 
 static int parse_option(struct cli *cli, struct ff_answer_approval_args *call, int option,

@@ -362,7 +362,10 @@ void values_json(const struct ff_struct *s, const void *values, struct buffer *o
   for (uint32_t i = 0; i < s->field_count; i++) {
     const struct ff_field *f = &s->fields[i];
     const void *at = (const char *)values + f->offset;
-    if (may_be_absent(f) && is_zero(f, at)) continue;
+    /* A number without its flag would be read as present. */
+    bool flags_number = i + 1 < s->field_count && values_is_presence(f) &&
+                        !is_zero(f + 1, (const char *)values + f[1].offset);
+    if (may_be_absent(f) && is_zero(f, at) && !flags_number) continue;
     json_member_name(out, f->name, before);
     struct ff_str text = encoded_text(s, f, values);
     if (text.ptr) json_write_text(out, text);

@@ -226,7 +226,8 @@ def lines_and_entries(work: pathlib.Path) -> None:
         entries = first["entries"] + api.entries(f"after={first['next']}")
         assert [(entry["action"], entry["subject"]) for entry in reversed(entries)] == expected
         assert len(api.entries(f"run={run}&actor={actor(ADMIN)}")) == 5
-        for field, query in [("run", "run=x"), ("after", "after=x"), ("limit", "limit=0"), ("query", "user=x")]:
+        assert api.request("audit?run=x")[0] == 404
+        for field, query in [("after", "after=x"), ("limit", "limit=0"), ("query", "user=x")]:
             status, error = api.request(f"audit?{query}")
             assert (status, error["context"]["field"]) == (400, field)
         api.ok("publish", {"name": "e", "subject": SECRET})

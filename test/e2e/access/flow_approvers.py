@@ -4,6 +4,7 @@ import os
 import pathlib
 import subprocess
 import tempfile
+import urllib.parse
 
 from e2e.support.access_world import entry, environment_of, ff_as, serving_with
 from e2e.support.http_api import PATIENCE_S
@@ -23,6 +24,10 @@ def main() -> None:
             signal = {"waitpoint_id": waitpoint, "signal_name": "approved", "waitpoint_token": token}
             anonymous = server.request("POST", "/v1/ops/deliver_signal", {"execution_id": run, **signal}, token=None)
             assert "identifies none" in anonymous.text, anonymous.text
+
+            for path, body in (f"runs/{run}/approve", {}), ("ops/answer_approval", {"execution_id": run}):
+                denied = server.request("POST", "/v1/" + urllib.parse.quote(path), body, token="submit")
+                assert (denied.status, "scope operate" in denied.text) == (403, True), denied.text
 
             assert ff_as(server, "ann", "approve", run, "--by", "Ann").returncode == 0
             second = ff_as(server, "ann", "approve", run, "--by", "Bob")

@@ -71,6 +71,6 @@ wait $run
 (
   unset USER LOGNAME
   "$FF" approve "$id" >out 2>err
-  has err 'no longer accepts signals'
+  has err 'has no pending approval'
 ) || exit 1
 echo 'shown: ok'

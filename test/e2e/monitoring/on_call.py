@@ -139,7 +139,7 @@ def ids(server: Server) -> None:
     until(lambda: get(server, "runs", q=uuid[-17:])["runs"])
     assert resolve(uuid[-17:]) == whole
     ambiguous, too_short = f"{partition}.{uuid[:4]}", uuid[:7]
-    assert [server.ff("cancel", text).returncode for text in (ambiguous, too_short, "unknown")] == [2, 1, 1]
+    assert [server.ff("cancel", text).returncode for text in (ambiguous, too_short, "unknown")] == [2, 3, 3]
     assert server.ff("get", f"{partition}.ffffffff{uuid[8:]}").returncode == 3
     assert resolve(server.submit("ids", key=run_id[:-6])) == resolve(run_id[:-6]) != whole
     assert on_terminal(server, "open", run_id) == f"http://127.0.0.1:{server.port}/#/runs/{run_id}\n"
@@ -516,7 +516,7 @@ def limits(server: Server) -> None:
         ["after", "--running 30 --per 1m=500"],
     ]
     assert rows(on_pipe(server, "limit", "update", "api:acme", "--per=none"))[2] == ["after", "--running 30"]
-    assert server.ff("limit", "update", "api:acme", "--running=none").returncode == 2
+    assert server.ff("limit", "update", "api:acme", "--running=0").returncode == 2
     assert server.ff("limit", "update", "undefined", "--running=1").returncode == 3
     with concurrent.futures.ThreadPoolExecutor() as pool:
         for n in range(1, 6):

@@ -40,7 +40,8 @@ def an_edit_warns_if_json_becomes_something_else(server: Server) -> None:
 
 def errors_say_which_field_to_change(server: Server) -> None:
     run, reason = server.submit("report"), "x" * 1026
-    assert server.request("POST", f"/v1/runs/{run}/pause", {"reason": reason}).json["detail"].startswith("reason: ")
+    rejected = server.request("POST", f"/v1/runs/{run}/pause", {"reason": reason})
+    assert rejected.json["detail"] == "reason must be at most 1024 bytes, got 1026"
     assert "reason must be at most 1024 bytes, got 1026" in server.ff("pause", run, "--reason", reason).stderr
     schedule = {"name": "payroll", "task": "report", "cron": "0 8 L * * Asia/Dubai"}
     assert "`zone`" in server.request("POST", "/v1/schedule", schedule).json["detail"]
