@@ -14,88 +14,158 @@ from typing import Any
 
 from .._util.django_locale import is_lazy_string
 from ..errors import BadValue
-from .models import is_model, write_model
+from .models import is_model, write_model, write_models
+from .problem import Problem
 
 type Json = Any  # None, bool, int, float, str, lists and dicts of these with str as keys
+type Writer = collections.abc.Callable[[Any], Json]
 
 PLAIN = {bool, int, str}  # need no conversion
+UNCHANGED = frozenset[type]({*PLAIN, type(None)})
+MAX_WRITERS = 4096
 
 in_own_field = contextvars.ContextVar("flowfabric.in_own_field", default=False)
 has_written_decimal = contextvars.ContextVar("flowfabric.has_written_decimal", default=False)  # see list_decimals
 
 
 def to_json(value: Any, where: str) -> Json:
-    if type(value) in PLAIN:
+    try:
+        return write(value)
+    except Problem as problem:
+        raise problem.error_at(where) from problem.__cause__
+
+
+def write(value: Any) -> Json:
+    kind: type = type(value)
+    if kind in UNCHANGED:
         return value
-    if type(value) is dict:  # the most common container skips the slower checks
-        return write_mapping(value, where)
+    return WRITERS.get(kind, write_other)(value)
+
+
+def write_other(value: Any) -> Json:
+    """Uses `isinstance`, which also recognizes subclasses and lazy proxies."""
     if isinstance(value, enum.Enum):
-        return to_json(value.value, where)
-    if value is None or isinstance(value, bool | int | str):
+        return write(value.value)
+    if isinstance(value, bool | int | str):
         return value
     if isinstance(value, float):
-        if not math.isfinite(value):
-            raise BadValue(where, f"{value} cannot be represented in JSON", "use None or a string")
-        return value
+        return write_float(value)
     if isinstance(value, collections.abc.Mapping):
-        return write_mapping(value, where)
+        return write_mapping(value)
     if isinstance(value, list | tuple | set | frozenset):
-        return [to_json(item, f"{where}[{i}]") for i, item in enumerate(value)]
+        return write_items(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        return fields_of(value, where)
+        return dataclass_writer(value.__class__)(value)
     if is_model(type(value)):
-        return write_model(value, where)
+        return write_model(value)
     if isinstance(value, datetime.datetime | datetime.date | datetime.time):
         return value.isoformat()
     if isinstance(value, datetime.timedelta):
         return value.total_seconds()
     if isinstance(value, decimal.Decimal):
-        has_written_decimal.set(True)
-        return str(value)
+        return write_decimal(value)
     if isinstance(value, uuid.UUID | pathlib.PurePath) or is_lazy_string(value):
         return str(value)
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
     if isinstance(value, collections.abc.Coroutine):
-        raise BadValue(
-            where, "the value is a coroutine that was not awaited", "add await, which AsyncTask methods also need"
-        )
-    raise BadValue(
-        where,
-        f"{type(value).__name__} is not JSON serializable",
-        "convert it to a dataclass, a dict or another supported type",
-    )
+        raise Problem("the value is a coroutine that was not awaited", "add await, which AsyncTask methods also need")
+    advice = "convert it to a dataclass, a dict or another supported type"
+    raise Problem(f"{type(value).__name__} is not JSON serializable", advice)
 
 
-def write_mapping(value: collections.abc.Mapping[Any, Any], where: str) -> dict[str, Json]:
-    members = {key_text(key, where): to_json(item, f"{where}[{key!r}]") for key, item in value.items()}
-    if len(members) < len(value):
-        raise BadValue(where, "two keys become the same string in JSON", "use keys of one type")
-    return members
+def write_float(value: float) -> float:
+    if not math.isfinite(value):
+        raise Problem(f"{value} cannot be represented in JSON", "use None or a string")
+    return value
 
 
-def fields_of(value: Any, where: str) -> dict[str, Json]:
-    members = {}
-    for field in dataclasses.fields(value):
-        if field.init:
-            members[field.name] = to_json(getattr(value, field.name), f"{where}.{field.name}")
-            continue
-        # A field that the class initializes may be a lock, a link to its owner, or unset. It is then recreated.
-        is_inner, token = in_own_field.get(), in_own_field.set(True)
+def write_decimal(value: decimal.Decimal) -> str:
+    has_written_decimal.set(True)
+    return str(value)
+
+
+def write_items(items: Any) -> list[Json]:
+    kinds = set(map(type, items))
+    if kinds <= UNCHANGED:
+        return list(items)
+    if len(kinds) == 1 and is_model(kind := kinds.pop()) and (models := write_models(list(items), kind)):
+        return models
+    written: list[Json] = []
+    try:
+        for item in items:
+            written.append(item if (kind := type(item)) in UNCHANGED else WRITERS.get(kind, write_other)(item))
+    except Problem as problem:
+        problem.inside(f"[{len(written)}]")
+        raise
+    return written
+
+
+def write_mapping(value: collections.abc.Mapping[Any, Any]) -> dict[str, Json]:
+    written = {}
+    for key, item in value.items():
+        name = key if type(key) is str else write_key(key)
         try:
-            members[field.name] = to_json(getattr(value, field.name), f"{where}.{field.name}")
-        except (BadValue, AttributeError):
-            pass
-        except RecursionError:
-            if is_inner:  # a cycle is omitted at the field where it starts
-                raise
-        finally:
-            in_own_field.reset(token)
-    return members
+            written[name] = item if (kind := type(item)) in UNCHANGED else WRITERS.get(kind, write_other)(item)
+        except Problem as problem:
+            problem.inside(f"[{key!r}]")
+            raise
+    if len(written) < len(value):
+        raise Problem("two keys become the same string in JSON", "use keys of one type")
+    return written
 
 
-def key_text(key: Any, where: str) -> str:
-    text = to_json(key, where)
+def write_key(key: Any) -> str:
+    text = write(key)
     if isinstance(text, bool) or not isinstance(text, str | int):
-        raise BadValue(where, f"{key!r} cannot be a key in JSON", "use a string or an integer")
+        raise Problem(f"{key!r} cannot be a key in JSON", "use a string or an integer")
     return str(text)
+
+
+def dataclass_writer(record_type: Any) -> Writer:
+    fields = [(field.name, field.init) for field in dataclasses.fields(record_type)]
+
+    def write_record(record: Any) -> dict[str, Json]:
+        written: dict[str, Json] = {}
+        for name, is_argument in fields:
+            if not is_argument:
+                write_own_field(record, name, written)
+                continue
+            item = getattr(record, name)
+            try:
+                written[name] = item if (kind := type(item)) in UNCHANGED else WRITERS.get(kind, write_other)(item)
+            except Problem as problem:
+                problem.inside(f".{name}")
+                raise
+        return written
+
+    if len(WRITERS) < MAX_WRITERS:  # a program can define classes without end
+        WRITERS[record_type] = write_record
+    return write_record
+
+
+def write_own_field(record: Any, name: str, written: dict[str, Json]) -> None:
+    """A field that the class initializes may be a lock, a link to its owner, or unset. It is then recreated."""
+    is_inner, token = in_own_field.get(), in_own_field.set(True)
+    try:
+        written[name] = write(getattr(record, name))
+    except Problem, BadValue, AttributeError:
+        pass
+    except RecursionError:
+        if is_inner:  # a cycle is omitted at the field where it starts
+            raise
+    finally:
+        in_own_field.reset(token)
+
+
+# By exact type. Each dataclass is added when it is first written.
+WRITERS: dict[type, Writer] = {
+    float: write_float,
+    dict: write_mapping,
+    list: write_items,
+    tuple: write_items,
+    decimal.Decimal: write_decimal,
+    datetime.datetime: datetime.datetime.isoformat,
+    datetime.date: datetime.date.isoformat,
+    uuid.UUID: str,
+}

@@ -18,7 +18,34 @@ SCALARS = frozenset({types.NoneType, bool, int, float, str})
 
 def consume_lazy(value: Any) -> Any:
     """Replaces each lazy iterator with a list. A container is copied only if it holds one."""
-    return value if type(value) in SCALARS else consume_part(value, {}, 0)
+    return consume_part(value, {}, 0) if type(value) not in SCALARS and has_lazy_part(value) else value
+
+
+def has_lazy_part(value: Any) -> bool:
+    """Most results have none. This examines each level of nesting at once, which is much faster than a recursion."""
+    level = [value]
+    for depth in range(MAX_DEPTH + 1):
+        kinds = set(map(type, level))
+        if not kinds.isdisjoint(LAZY_ITERATORS):
+            return True
+        inner: list[Any] = []
+        for kind in kinds - SCALARS:
+            parts = level if len(kinds) == 1 else [part for part in level if type(part) is kind]
+            if depth:  # a cycle would multiply the parts of each level
+                parts = list(dict(zip(map(id, parts), parts, strict=True)).values())
+            inner += parts_of(kind, parts)
+        if not (level := inner):
+            break
+    return False
+
+
+def parts_of(kind: type, containers: list[Any]) -> Iterable[Any]:
+    if issubclass(kind, dict):
+        return itertools.chain.from_iterable(map(dict.values, containers))
+    if issubclass(kind, (list, tuple)):
+        return itertools.chain.from_iterable(containers)
+    names = [field.name for field in dataclasses.fields(kind) if field.init] if dataclasses.is_dataclass(kind) else ()
+    return [getattr(container, name, None) for name in names for container in containers]
 
 
 def consume_part(part: Any, seen: dict[int, tuple[Any, Any]], depth: int) -> Any:

@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any
 
-from .encode import PLAIN, Json, key_text, to_json
-from .models import is_model
+from .encode import UNCHANGED, Json, to_json, write_key
+from .models import dump_models, is_model
 
 type Path = tuple[str | None, ...]  # names of members; None is every item of a list, in whatever order
 type Read = Callable[[Json], Any]
@@ -27,8 +27,6 @@ def without_ignored(kept: Json, value: Any, read: Read) -> Json:
 def renamed_member(kept: Json, value: Any, read: Read, where: str) -> str:
     """The first ignored member beside a field that has got none; empty: there is no such member."""
     shape = shape_of(value)
-    if shape == kept:
-        return ""
     unknown = lacking(kept, members_of(shape), where)
     unfilled = Counter(path[:-1] for path in lacking(shape, members_of(kept), where))
     if not any(unfilled[path[:-1]] for path in unknown):
@@ -98,7 +96,7 @@ def without(value: Json, paths: Collection[Path]) -> Json:
 
 
 def has_model(value: Any) -> bool:
-    if type(value) in PLAIN:
+    if type(value) in UNCHANGED:
         return False
     if isinstance(value, Mapping):
         return any(map(has_model, value.values()))
@@ -114,9 +112,11 @@ def shape_of(value: Any) -> Json:
     if is_model(type(value)):
         return value.model_dump(mode="json", by_alias=True, round_trip=True, warnings=False)
     if isinstance(value, Mapping):
-        return {key_text(key, ""): shape_of(item) for key, item in value.items()}
+        return {write_key(key): shape_of(item) for key, item in value.items()}
     if isinstance(value, list | tuple | set | frozenset):
-        return [shape_of(item) for item in value]
+        kind, *others = set(map(type, value)) or [list]
+        models = dump_models(list(value), kind, warnings=False) if is_model(kind) and not others else None
+        return models or [*map(shape_of, value)]
     return to_json(value, "")
 
 

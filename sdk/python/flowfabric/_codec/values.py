@@ -2,16 +2,20 @@
 
 import base64
 import contextlib
+import dataclasses
+import functools
 import json
 import sys
+import typing
 from typing import Any
 
 from ..errors import BadValue, WouldChange
-from .decode import from_json
+from .decode import from_json, is_alias
 from .deep_json import loads_compact
 from .encode import PLAIN, Json, to_json
 from .lost_types import warn_of_lost_type
-from .renamed import Read, has_model, renamed_member, without_ignored
+from .models import is_model
+from .renamed import Read, has_model, renamed_member, shape_of, without_ignored
 
 ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
@@ -58,7 +62,7 @@ def dump_step(value: Any, where: str, annotation: Any, keeps_decimals: bool = Fa
         return dump_json(value, where, annotation, keeps_decimals)
     data, read = dump_and_read(value, where, annotation, keeps_decimals)
     with contextlib.suppress(Exception):  # the reader gets the error
-        if has_model(read):
+        if has_model(read) and (read == value) is not True:  # models write no field that they ignore
             kept = json.loads(data)
             read = from_json(json.loads(data), annotation, where)
             needed = without_ignored(kept, read, reader(annotation, where))
@@ -67,11 +71,12 @@ def dump_step(value: Any, where: str, annotation: Any, keeps_decimals: bool = Fa
 
 
 def load_step(data: str, annotation: Any, where: str) -> Any:
-    value, member = from_json(loads_compact(data), annotation, where), ""
+    saved = loads_compact(data)
+    value, member = from_json(saved, annotation, where), ""
     if not may_be_model(annotation):
         return value
     with contextlib.suppress(Exception):  # the fields of a model that can't be encoded are unknown
-        if has_model(value):
+        if has_model(value) and shape_of(value) != saved:
             member = renamed_member(json.loads(data), value, reader(annotation, where), where)
     if member:
         advice = "keep the field until those runs have finished, or add the old name to the new field's AliasChoices"
@@ -84,7 +89,35 @@ def reader(annotation: Any, where: str) -> Read:
 
 
 def may_be_model(annotation: Any) -> bool:
-    return "pydantic" in sys.modules and annotation is not Any and annotation not in tuple(PLAIN)
+    if "pydantic" not in sys.modules or annotation is Any or annotation in tuple(PLAIN):
+        return False
+    try:
+        return names_model(annotation)
+    except TypeError:  # metadata that can't be hashed
+        return True
+
+
+@functools.lru_cache(maxsize=1024)
+def names_model(annotation: Any) -> bool:
+    """Whether the annotation mentions a model at any depth. If it doesn't, no value has to be searched for one."""
+    parts, seen = [annotation], {annotation}
+    for part in parts:
+        kind = typing.get_origin(part) or part
+        inner = [*typing.get_args(part)]
+        if isinstance(part, typing.NewType):
+            inner.append(part.__supertype__)
+        elif is_alias(kind):
+            inner.append(kind.__value__)
+        elif isinstance(kind, type) and is_model(kind):
+            return True
+        elif isinstance(kind, type) and (dataclasses.is_dataclass(kind) or issubclass(kind, tuple | dict)):
+            try:
+                inner += typing.get_type_hints(kind).values()
+            except NameError:
+                return True
+        parts += set(inner) - seen
+        seen.update(inner)
+    return False
 
 
 def json_text(value: Json, where: str) -> str:
@@ -112,5 +145,5 @@ def load_json(raw: bytes) -> Json:
     """A value that is not JSON, such as a signal sent by a shell, is taken as text."""
     try:
         return json.loads(raw) if raw else None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return raw.decode(errors="replace").rstrip("\n")
