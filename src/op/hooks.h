@@ -70,6 +70,9 @@ void timer_hold(struct tx *tx, struct execution *x, int64_t due_at);
 enum ff_rc roster_compensates(struct tx *, struct ff_str instance, bool *compensates) MUST_USE;
 /* limit/retry_rate.c: whether one of the run's limits has a rate. */
 enum ff_rc step_retry_is_rate_limited(struct tx *, const struct execution *, bool *) MUST_USE;
+/* limit/run_status.c: fails with state_changed unless the run's status is in the comma-separated list. */
+enum ff_rc run_check_expected_status(struct tx *, const struct execution *, struct ff_str list,
+                                     struct ff_error *) MUST_USE;
 /* limit/step_slots.c: takes the step out of a limit's line. If the step was invited,
  * its capacity goes to the next step. */
 enum ff_rc step_slots_leave_line(struct tx *, struct step *) MUST_USE;

@@ -254,7 +254,8 @@ static void call_route_op(struct connection *c) {
   else call(c, ACTING, route->op, run->request.args);
 }
 
-/* A token that cannot list runs must not guess their IDs. The key of an erased run may be the start of an unrelated ID. */
+/* A token that cannot list runs must not guess their IDs. The key of an erased run may be the start of
+ * an unrelated ID. */
 static void find(struct connection *c) {
   struct ff_resolve_run_args args = FF_ARGS(resolve_run);
   args.run = c->run->request.run;

@@ -147,7 +147,7 @@ expect 2 import --url sqlite:h.db flow.yaml
 has err 'was not written by `ff export`'
 expect 3 export --url sqlite:f.db 11111111-1111-4111-8111-111111111111 none
 expect 3 export --url sqlite:f.db '{fp:1}:11111111-1111-4111-8111-111111111111' none
-expect 1 export --url sqlite:f.db nonsense none
+expect 3 export --url sqlite:f.db nonsense none
 [ ! -e none ] || fail 'a file of nothing'
 
 # without --url it is the store of ff run here, as for the verbs that read

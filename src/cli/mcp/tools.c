@@ -113,8 +113,9 @@ static const struct mcp_tool tools[] = {
       {"key", MCP_STRING, "Idempotency key. A second signal with the same key is ignored."}}},
     {"approve_run", "Approve or reject",
      "Answers an approval that a run is waiting for. The answer cannot be undone. Approvals are "
-     "meant for people, so call this only if the user has made the decision. Pass the `name`, `key` "
-     "and `asked_at` of the approval that the user saw, so that no later question gets the answer.",
+     "meant for people, so call this only if the user has made the decision. Pass the `name`, "
+     "`key` and `asked_at` of the approval that the user saw, so that no later question gets the "
+     "answer.",
      MCP_DESTROYS, false, ROUTE(approve), 0, FIELD("outcome", "string") "," RUN_AND_WHY,
      mcp_approve_run,
      {WHICH_RUN, {"name", MCP_STRING, "Name of the approval. Required if several are pending."},

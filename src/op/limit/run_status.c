@@ -3,6 +3,7 @@
  */
 #include "op/limit/run_status.h"
 
+#include "op/hooks.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/queue.h"
 #include "op/step/step.h"
@@ -46,18 +47,22 @@ enum ff_rc run_throttled_by(struct tx *tx, const struct execution *x, struct ff_
   return rc;
 }
 
-enum ff_rc run_statuses_parse(struct ff_str list, const char *field, uint32_t *statuses,
-                              struct ff_error *e) {
-  TRY(text_check(list, field, NAME_MAX_BYTES, e));
-  for (size_t start = 0, end = 0; text_present(list) && start <= list.len; start = end + 1) {
+enum ff_rc run_check_expected_status(struct tx *tx, const struct execution *x, struct ff_str list,
+                                     struct ff_error *e) {
+  uint8_t status = 0;
+  bool is_expected = false;
+  TRY(run_status(tx, x, &status));
+  for (size_t start = 0, end = 0; start <= list.len; start = end + 1) {
     for (end = start; end < list.len && list.ptr[end] != ',';) end++;
     struct ff_str word = text_of(list.ptr + start, end - start);
-    int status = ff_word_parse(FF_WORD_run_status, word);
-    if (status <= FF_run_status_none)
-      return error_field(e, FF_CODE_invalid_input, field,
+    int listed = ff_word_parse(FF_WORD_run_status, word);
+    if (listed <= FF_run_status_none)
+      return error_field(e, FF_CODE_invalid_input, "expected_status",
                          "unknown status `" TEXT_FMT "`; use a status such as queued or running",
                          TEXT_ARG(word));
-    *statuses |= UINT32_C(1) << status;
+    is_expected |= listed == status;
   }
-  return FF_OK;
+  if (is_expected) return FF_OK;
+  return error_set(e, FF_CODE_state_changed, "the run's status has changed to %s",
+                   ff_word(FF_WORD_run_status, status));
 }

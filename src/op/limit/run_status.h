@@ -8,9 +8,6 @@
 
 /* The status that users see. With FF_MISS, *status is the best guess so far. */
 enum ff_rc run_status(struct tx *, const struct execution *, uint8_t *status) MUST_USE;
-/* Sets a bit for each status of a comma-separated list. */
-enum ff_rc run_statuses_parse(struct ff_str list, const char *field, uint32_t *statuses,
-                              struct ff_error *) MUST_USE;
 
 /* The queue that users see. As in a claim, an unfinished run without a queue follows its task, even if
  * that was registered or moved later. With FF_MISS, *queue is the stored queue. */

@@ -87,7 +87,7 @@ enum ff_rc signal_reject_closed_question(struct ff_error *e) {
                    "this approval is no longer pending; it was already answered or has timed out");
 }
 
-/* Loads the question again, because a timer or a cancellation in this transaction may have ended it. An untracked run
+/* Loads the question again, because a timer or a cancellation in this transaction may have closed it. An untracked run
  * listens to one wait only, and its other waits read their signals from the mailbox. */
 static enum ff_rc select_question(struct tx *tx, const struct execution *x,
                                   const struct step *question, const struct step **listener,

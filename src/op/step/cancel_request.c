@@ -2,7 +2,7 @@
  * cancel_execution: cancels a run at once, or interrupts its wait and asks it to clean up first.
  */
 #include "op/execution/task_and_queue.h"
-#include "op/limit/run_status.h"
+#include "op/hooks.h"
 #include "op/step/dismissal.h"
 #include "op/step/incomplete_undo.h"
 #include "op/step/phase.h"
@@ -27,7 +27,7 @@ static enum ff_rc cancel_execution_prepare(const struct op_config *config, const
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e));
   TRY(text_check(a->reason, "reason", CANCEL_REASON_MAX_BYTES, e));
   TRY(text_check(a->source, "source", SOURCE_MAX_BYTES, e));
-  TRY(run_statuses_parse(a->expected_status, "expected_status", &(uint32_t){0}, e));
+  TRY(text_check(a->expected_status, "expected_status", NAME_MAX_BYTES, e));
   return fence_check_syntax(&a->fence, e);
 }
 
@@ -99,18 +99,6 @@ static enum ff_rc reject_finished(const struct execution *x, struct ff_error *e)
   return rc;
 }
 
-static enum ff_rc check_expected_status(struct tx *tx, const struct execution *x,
-                                        struct ff_str expected, struct ff_error *e) {
-  uint32_t statuses = 0;
-  uint8_t status = 0;
-  if (!text_present(expected) || x->terminal_outcome == FF_terminal_outcome_cancelled) return FF_OK;
-  TRY(run_statuses_parse(expected, "expected_status", &statuses, e));
-  TRY(run_status(tx, x, &status));
-  if (statuses >> status & 1) return FF_OK;
-  return error_set(e, FF_CODE_state_changed, "the run's status has changed to %s",
-                   ff_word(FF_WORD_run_status, status));
-}
-
 static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const void *prep,
                                        void *result_, struct ff_error *e) {
   const struct ff_cancel_execution_args *a = args;
@@ -120,7 +108,8 @@ static enum ff_rc cancel_execution_run(struct tx *tx, const void *args, const vo
   struct ff_str source = source_of(a);
   bool privileged = is_privileged(source);
   TRY(execution_load(tx, id, &x, e));
-  TRY(check_expected_status(tx, x, a->expected_status, e));
+  if (text_present(a->expected_status) && x->terminal_outcome != FF_terminal_outcome_cancelled)
+    TRY(run_check_expected_status(tx, x, a->expected_status, e));
   /* The trait always names a source, and expects an error for a run that has failed (L-126). */
   bool dismisses = !x->terminal_outcome || !a->source.len;
   if (!privileged && !x->terminal_outcome) TRY(check_holder(tx, a, x, e));

@@ -1,4 +1,4 @@
-"""Runs the cases in cases.json through HTTP, ff and MCP, on every kind of store (RN-34 to RN-37).
+"""Runs the cases in cases.json through HTTP, ff and MCP, on every kind of store (RN-34, RN-35, RN-36, RN-37).
 
 A case starts from `given` and has three kinds of steps:
 

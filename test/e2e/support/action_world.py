@@ -102,7 +102,7 @@ class World:
         self.handle = self.server.call("claim_task", lane_ids=[self.name], **worker)["task"]["handle"]
 
     def fail(self) -> None:
-        time.sleep(0.002)  # outcomes are told apart by their time in milliseconds
+        time.sleep(0.002)  # two outcomes differ only in their time in milliseconds
         self.claim()
         self.server.call("fail", handle=self.handle, reason="broken", failure_class="permanent")
 

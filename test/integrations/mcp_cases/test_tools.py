@@ -294,7 +294,7 @@ def test_bad_arguments(agent: Agent, tool: str, arguments: dict[str, object], me
 def test_an_ambiguous_key(agent: Agent) -> None:
     for task in "first", "second":
         agent.call("start_run", task=task, key="shared")
-    assert "pass `task`" in agent.error("cancel_run", run="shared")["message"]
+    assert agent.error("cancel_run", run="shared")["field"] == "task"
     assert agent.call("cancel_run", run="shared", task="second")["run"]["task"] == "second"
 
 
