@@ -275,7 +275,7 @@ if(TARGET ff)
   file(GLOB integrations CONFIGURE_DEPENDS integrations/test_*.py)
   foreach(file ${integrations})
     string(REGEX REPLACE ".*/test_(.*)\\.py" "integrations/\\1" name ${file})
-    ff_test(${name} e2e python3 -B -m pytest -q -p no:cacheprovider -k "not wagtail" ${file})
+    ff_test(${name} e2e python3 -B -m pytest -q -p no:cacheprovider -k "not wagtail and not more_random" ${file})
   endforeach()
   ff_test(integrations/wagtail e2e python3 -B -m pytest -q -p no:cacheprovider -k wagtail
     ${CMAKE_CURRENT_SOURCE_DIR}/integrations/test_django.py)

@@ -19,6 +19,8 @@ foreach(sdk typescript go)
   endforeach()
 endforeach()
 ff_test(seeds/go_mixed_programs e2e ${go} mixed_programs --count 100)
+ff_test(seeds/celery_shutdowns e2e python3 -B -m pytest -q -p no:cacheprovider -k more_random
+  ${CMAKE_CURRENT_SOURCE_DIR}/integrations/test_celery.py)
 
 # ---- seeds that have failed ----
 # A change to a generator changes what a seed means, so also save each shrunk failure as an ordinary test.

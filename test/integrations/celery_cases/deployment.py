@@ -25,12 +25,19 @@ class Servers(NamedTuple):
     store: str
 
 
-def eventually(check: Callable[[], Any]) -> Any:
+def eventually(check: Callable[[], Any], pause_s: float = 0.05) -> Any:
     deadline = time.monotonic() + PATIENCE_S
     while not (found := check()):
         assert time.monotonic() < deadline, "the condition never became true"
-        time.sleep(0.05)
+        time.sleep(pause_s)
     return found
+
+
+def is_running(pid: int) -> bool:
+    try:
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except OSError:
+        return False
 
 
 def get(result: Any, **options: Any) -> Any:
@@ -101,7 +108,7 @@ class Deployment:
         return self.await_status(task_id, "completed")
 
     def spawn(self, *words: str, **variables: str) -> subprocess.Popen[bytes]:
-        command, environment = [sys.executable, "-m", "celery", *words], self.environment | variables
+        command, environment = [Path(sys.executable).with_name("celery"), *words], self.environment | variables
         with (self.folder / "log").open("a") as log:
             process = subprocess.Popen(
                 command, cwd=self.folder, env=environment, stdout=log, stderr=log, start_new_session=True

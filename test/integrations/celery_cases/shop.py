@@ -6,13 +6,14 @@ import json
 import os
 import re
 import signal
+import subprocess
 import sys
 import threading
 import time
 from pathlib import Path
 from typing import Any
 
-from celery import group, shared_task, signals
+from celery import Task, group, shared_task, signals
 from celery.exceptions import Ignore, Reject, SoftTimeLimitExceeded
 from ledger import Ledger
 
@@ -179,6 +180,41 @@ def read_request(self: Any, names: list[str]) -> list[Any]:
 def describe_process() -> dict[str, Any]:
     is_main = threading.current_thread() is threading.main_thread()
     return {"pid": os.getpid(), "parent": os.getppid(), "setup": setup, "locale": locale.get(), "is_main": is_main}
+
+
+@app.task
+def clean_up(name: str) -> str:
+    try:
+        return wait_for_release(name)
+    except SoftTimeLimitExceeded:
+        return "stopped early"
+    finally:
+        ledger.add(f"{name}.cleanup")
+
+
+@app.task
+def start_subprocess(name: str) -> None:
+    with subprocess.Popen(["sleep", "600"]) as process:
+        ledger.add(name, process.pid)
+
+
+class DyingAfterSuccess(Task):
+    def on_success(self, *_: Any) -> None:
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
+app.task(name="shop.succeed_and_die", base=DyingAfterSuccess)(echo.run)
+
+
+def work(name: str, seconds: float) -> str:
+    ledger.add(f"{name}.began", os.environ["ROUND"])
+    time.sleep(seconds)
+    ledger.add(f"{name}.done", os.environ["ROUND"])
+    return name
+
+
+app.task(name="shop.work")(work)
+app.task(name="shop.work_late", acks_late=True)(work)
 
 
 if os.environ["SHOP_LIBRARY"] != "celery":

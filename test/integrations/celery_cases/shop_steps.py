@@ -1,9 +1,10 @@
 """Tasks of the shop that use FlowFabric's own features."""
 
+import re
 from typing import Any
 
 from flowfabric import App, Snooze, current_task
-from shop import app, ledger, note, wait_for_release
+from shop import app, kill_process, ledger, note, wait_for_release, work
 
 
 def charge(name: str, is_declined: bool) -> int:
@@ -67,3 +68,34 @@ def submit_runs(self: Any, name: str, has_step: bool) -> str:
 
 app.task(name="shop.submit_runs", bind=True)(submit_runs)
 app.task(name="shop.submit_runs_late", bind=True, acks_late=True)(submit_runs)
+
+
+def freeze_once(name: str) -> str:
+    if ledger.add(name) == 1:
+        re.match("(a+)+$", "a" * 80 + "!")
+    return "thawed"
+
+
+@app.task(name="shop.step_with_timeout", acks_late=True)
+def step_with_timeout(name: str, is_frozen: bool) -> str:
+    task = current_task()
+    task.step("first", ledger.add, f"{name}.first")
+    function = freeze_once if is_frozen else wait_for_release
+    return task.options(timeout=0.5, retries=int(is_frozen)).step("slow", function, name)
+
+
+@app.task(name="shop.crash_in_step", acks_late=True)
+def crash_in_step(name: str) -> str:
+    return current_task().step("crash", kill_process, name, 100)
+
+
+@app.task(name="shop.approve", acks_late=True)
+def approve(name: str) -> list[Any]:
+    return [current_task().step("charge", ledger.add, name), current_task().signal("approved")]
+
+
+@app.task(name="shop.work_in_steps", acks_late=True)
+def work_in_steps(name: str, seconds: float) -> str:
+    current_task().step("work", work, name, seconds)
+    current_task().sleep("pause", seconds)
+    return name

@@ -19,7 +19,7 @@ Deploy = Callable[..., Deployment]
     [
         ({"broker_url": "flowfabric+sqlite:///runs.db"}, "flowfabric+sqlite:runs.db"),
         ({"broker_url": "flowfabric://"}, "Invalid broker URL 'flowfabric://'"),
-        ({"broker_url": "flowfabric+"}, "not a file name"),
+        ({"broker_url": "flowfabric+"}, "the store is empty"),
         ({"broker_url": "memory://"}, "needs a FlowFabric broker_url"),
         ({"result_backend": "rpc://"}, 'Set result_backend to "flowfabric"'),
         ({"result_backend": "flowfabric+sqlite:other.db"}, "another store"),
@@ -39,13 +39,11 @@ def test_a_producers_settings(deploy: Deploy, settings: dict[str, Any], message:
 @pytest.mark.parametrize(
     ("code", "options", "message"),
     [
-        ("", ["--autoscale", "4,1"], "Set a fixed --concurrency"),
-        ("", ["--purge"], "ff cancel --queue"),
         ("", ["-Q", "q" * 65], "1 to 64 printable ASCII characters"),
         ("app.conf.worker_pool = 'celery.concurrency.base:BasePool'", [], "Use --pool threads"),
         ("app.conf.task_serializer = 'auth'", [], "message signing"),
-        ("class Probe(celery.bootsteps.Step): pass\napp.steps['worker'].add(Probe)", [], "the bootstep custom.Probe"),
-        ("app.task(name='odd', Request=object)(celery.uuid)", [], "the custom Request of the task odd"),
+        ("app.steps['consumer'].add(celery.bootsteps.ConsumerStep)", [], "consumes its own queues"),
+        ("app.task(name='odd', Strategy=object)(celery.uuid)", [], "the custom Strategy of the task odd"),
         ("app.task(name='odd', rate_limit='5/week')(celery.uuid)", [], "rate_limit '5/week' of the task odd"),
     ],
 )
@@ -56,16 +54,16 @@ def test_a_workers_settings(deploy: Deploy, code: str, options: list[str], messa
     assert message in shop.log() and "Traceback" not in shop.log()
 
 
-def test_remote_commands_events_and_limits(deploy: Deploy, caplog: pytest.LogCaptureFixture) -> None:
+def test_stamps_consumers_and_limits(deploy: Deploy) -> None:
     shop = deploy(task_send_sent_event=True)
-    with pytest.raises(ImproperlyConfigured, match="ff list --status running"):
-        shop.app.control.inspect().active()
+    with pytest.raises(ImproperlyConfigured, match="celery worker"), shop.app.connection() as connection:
+        shop.app.amqp.TaskConsumer(connection).consume()
     with pytest.raises(ImproperlyConfigured, match="ff cancel"):
         shop.app.control.revoke_by_stamped_headers({"batch": 1})
     with pytest.raises(FlowFabricError, match="16777216"):
         shop.send("echo", "x" * (16 << 20))
     shop.send("echo", 1)
-    assert ("Flower" in caplog.text, len(list(shop.store.runs(queue=shop.queue)))) == (True, 1)
+    assert len(list(shop.store.runs(queue=shop.queue))) == 1
 
 
 def test_eager_mode_needs_no_store(deploy: Deploy) -> None:
@@ -86,7 +84,10 @@ def test_random_values_and_malformed_runs(deploy: Deploy) -> None:
     shop.start_worker()
     for value in (random_value(source, 3) for _ in range(80)):
         assert repr(get(shop.send("echo", value))) == repr(value)
-    for fields in [{"args": 1}, {"message": 1}, {"body": 1}, {"message": {"headers": {"expires": "soon"}}}]:
+    malformed: list[dict[str, Any]] = [{name: 1} for name in ("args", "kwargs", "canvas", "message", "body")]
+    for headers in {"expires": "soon"}, {"timelimit": ["a", 1]}, {"timelimit": 1}, {"stamped_headers": [[]]}:
+        malformed.append({"args": [1], "message": {"headers": headers}})
+    for fields in malformed:
         with pytest.raises(RunFailed):
             shop.store.remote("shop.echo").options(queue=shop.queue).submit(**fields).result(PATIENCE_S)
     assert "16777216" in str(get(shop.send("repeat", "x", 17 << 20), propagate=False))

@@ -10,18 +10,11 @@ from typing import Any
 
 import pytest
 from celery import chord, exceptions
-from deployment import PATIENCE_S, Deployment, Servers, eventually, get
+from deployment import PATIENCE_S, Deployment, Servers, eventually, get, is_running
 from kombu import Exchange, Queue
 from servers import Postgres, Valkey, running, temporary_folder
 
 Deploy = Callable[..., Deployment]
-
-
-def is_running(pid: int) -> bool:
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except OSError:
-        return False
 
 
 def test_a_stalled_worker_exits_after_sigterm(deploy: Deploy) -> None:
@@ -41,9 +34,8 @@ def test_a_stalled_worker_exits_after_sigterm(deploy: Deploy) -> None:
 def test_an_interrupted_worker(deploy: Deploy, number: int) -> None:
     shop = deploy()
     worker = shop.start_worker()
-    fork_server = get(shop.send("describe_process"))["parent"]
     early, late = shop.send("block", "early"), shop.send("block_late", "late")
-    pids = [fork_server, *shop.await_entries("early"), *shop.await_entries("late")]
+    pids = [*shop.await_entries("early"), *shop.await_entries("late")]
     worker.send_signal(number)
     worker.wait(PATIENCE_S)
     eventually(lambda: not any(map(is_running, pids)))
@@ -53,13 +45,12 @@ def test_an_interrupted_worker(deploy: Deploy, number: int) -> None:
     assert [len(shop.ledger.read(name)) for name in ("early", "late")] == [1, 2]
 
 
-def test_sighup_restarts_and_a_dead_fork_server_stops_the_worker(deploy: Deploy) -> None:
+def test_sighup_restarts_the_worker(deploy: Deploy) -> None:
     shop = deploy()
     worker = shop.start_worker()
     worker.send_signal(signal.SIGHUP)
     eventually(lambda: shop.ledger.read("worker").count("worker_ready") == 2)
-    os.kill(get(shop.send("describe_process"))["parent"], signal.SIGKILL)
-    assert worker.wait(PATIENCE_S) == 1
+    assert get(shop.send("describe_process"))["parent"] == worker.pid
 
 
 def test_draining_the_old_broker(deploy: Deploy, servers: Servers) -> None:

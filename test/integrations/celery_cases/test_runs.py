@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 from celery import VERSION, chord, exceptions
-from deployment import Deployment, eventually, get
+from deployment import PATIENCE_S, Deployment, eventually, get, is_running
 
 
 @pytest.fixture(scope="module", params=["adapter", "adapter+redis"])
@@ -136,3 +136,46 @@ def test_endings_that_differ_between_celerys_releases(shop: Deployment) -> None:
     assert isinstance(get(shop.send("reject_once", "rejected", False), propagate=False), exceptions.Reject)
     assert isinstance(get(shop.send("exit_process"), propagate=False), exceptions.WorkerLostError)
     assert get(shop.send("crash_retried", "retried", 1)) == "survived"
+
+
+def test_a_success_stays_one_if_its_process_dies_in_a_hook(shop: Deployment) -> None:
+    result = shop.send("succeed_and_die", 7, link=shop.s("note", "ship"), link_error=shop.s("note_error", "refund"))
+    shop.await_status(result.id, "completed")
+    assert (get(result), shop.await_entries("ship"), shop.ledger.read("refund")) == (7, [7], [])
+
+
+@pytest.mark.parametrize("how", ["console", "SIGKILL", "time limit"])
+def test_a_kill_includes_subprocesses(shop: Deployment, how: str) -> None:
+    result = shop.send("start_subprocess", how, time_limit=2 if how == "time limit" else None)
+    [pid] = shop.await_entries(how)
+    if how == "console":
+        shop.store.find(result.id).cancel()
+    elif how == "SIGKILL":
+        result.revoke(terminate=True, signal=how)
+    eventually(lambda: not is_running(pid))
+    assert isinstance(get(result, propagate=False), exceptions.TaskRevokedError | exceptions.TimeLimitExceeded)
+
+
+def test_a_termination_is_reported_once_and_can_be_retried(shop: Deployment) -> None:
+    result = shop.send("block", "again")
+    shop.await_entries("again")
+    result.revoke(terminate=True)
+    run = shop.await_status(result.id, "cancelled")
+    for report in shop.store.runs(task="shop.block.after_failure", queue=shop.queue):
+        report.result(PATIENCE_S)
+    assert [entry for entry in shop.ledger.read(result.id) if "revoked" in entry] == ["revoked terminated"]
+    shop.ledger.add("again.released")
+    run.retry(force=True)
+    eventually(lambda: shop.app.AsyncResult(result.id).successful())
+
+
+def test_a_steps_timeout_kills_its_process(shop: Deployment) -> None:
+    frozen, waiting = shop.send("step_with_timeout", "frozen step", True), shop.send("step_with_timeout", "slow", False)
+    assert (get(frozen), shop.ledger.read("frozen step.first")) == ("thawed", [None])
+    assert "exceeded its timeout" in str(get(waiting, propagate=False))
+    assert not is_running(*shop.ledger.read("slow"))
+
+
+def test_a_crash_shows_the_interrupted_step(shop: Deployment) -> None:
+    run = shop.await_status(shop.send("crash_in_step", "crash in step").id, "failed")
+    assert [(step.name, step.status) for step in run.steps()] == [("crash", "interrupted")]

@@ -88,6 +88,9 @@ class Definition:
         self.schedules.append(schedule)
         self._fields = None
 
+    def set_limits(self, limits: tuple[str, ...]) -> None:
+        self.limits, self._fields = limits, None
+
     def uses_async_slot(self) -> bool:
         """There are too many async slots for each to have a process."""
         return self.is_async and not self.is_isolated

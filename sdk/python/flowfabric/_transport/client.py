@@ -95,6 +95,7 @@ class Client:
         self.keys = NO_KEYS  # of the app
         self.clock_stands = False  # of a TestApp
         self.capabilities: dict[str, Any] | None = None  # cached by the code that needs them
+        self._busy: set[Connection] = set()
         self.begin_anew()
         begin_anew_in_children(self)
 
@@ -105,7 +106,9 @@ class Client:
 
     def begin_anew(self) -> None:
         self._idle: list[Connection] = []
-        self._busy: set[Connection] = set()
+        for connection in self._busy:  # the frames of the parent's threads would keep them open
+            connection.close()
+        self._busy = set()
         self._lock = threading.Lock()
         self._hanging_up = threading.Event()
         self.long_polls = LongPolls()

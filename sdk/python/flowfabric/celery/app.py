@@ -5,7 +5,6 @@ from typing import Any
 import celery
 from kombu.serialization import dumps
 from kombu.transport import TRANSPORT_ALIASES
-from kombu.utils.objects import cached_property
 
 from .._client.recording import UNSENT_ID, as_part_of_call, current_recorder
 from .results.backend import Backend
@@ -22,15 +21,14 @@ class Celery(celery.Celery):
     With any other broker, it behaves like its base class.
     """
 
+    steps: Any
     control_cls = "flowfabric.celery.control:Control"
 
-    @cached_property
-    def Worker(self) -> Any:
-        """The class behind `celery worker`. A worker that drains another broker is Celery's own."""
-        module = (
-            "flowfabric.celery.worker.main" if is_flowfabric_url(self.conf.broker_read_url) else "celery.apps.worker"
-        )
-        return self.subclass_with_self(f"{module}:Worker")
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        # By name, because only a worker needs the module.
+        self.steps["worker"].add("flowfabric.celery.worker.bootstep:Checks")
+        self.steps["consumer"].add("flowfabric.celery.worker.bootstep:Runs")
 
     @property
     def _custom_task_cls_used(self) -> bool:
@@ -61,6 +59,7 @@ class Celery(celery.Celery):
     def _connection(self, url: Any, *args: Any, **options: Any) -> Any:
         if is_flowfabric_url(url):  # kombu cannot parse every store's URL, so it travels as an option
             own = {"url": url, "bindings": list_bindings(self.amqp.queues.values())}
+            own["event_exchange"] = self.conf.event_exchange
             options |= {"transport": SCHEME, "transport_options": (options.get("transport_options") or {}) | own}
             url = f"{SCHEME}://"
         return super()._connection(url, *args, **options)

@@ -1,26 +1,25 @@
-"""The remote commands `revoke` and `ping`, which the store answers instead of the workers."""
+"""Remote commands. The store answers `revoke`, and each worker answers the others itself."""
 
 import inspect
+import itertools
+import signal
 from collections.abc import Iterator
 from typing import Any
 
+from celery import platforms
 from celery.app import control
+from kombu.matcher import match
 from kombu.utils.functional import maybe_list
 
+from .remote.commands import Node, collect_replies, list_nodes, list_revoked, list_scheduled, send_command
 from .revocation import revoke
-from .store import RECORD_TASK, Fields, Store, is_flowfabric_url, store_of, translating_outages
+from .store import Fields, is_flowfabric_url, store_of
 from .unsupported import unsupported
 
 BROADCAST = inspect.signature(control.Control.broadcast)
-ALTERNATIVES = {
-    "active": "ff list --status running",
-    "reserved": "ff list --status queued",
-    "scheduled": "ff list --status scheduled",
-    "revoked": "ff list --status cancelled",
-    "query_task": "ff get",
-    "registered": "ff tasks",
-    "rate_limit": "ff limit set",
-    "revoke_by_stamped_headers": "ff cancel",
+UNSUPPORTED = {
+    "revoke_by_stamped_headers": "Revoke the tasks by their IDs, or use `ff cancel`.",
+    "election": "It needs gossip, which is off.",
 }
 
 
@@ -47,34 +46,48 @@ class Control(control.Control):
 
     def _answer(self, call: Fields) -> list[Fields] | None:
         command, arguments = call["command"], (call.get("arguments") or {}) | call.get("extra_kwargs", {})
-        if command == "ping":
-            text = "pong"
-        elif command in ("revoke", "terminate"):
-            task_ids = [str(task_id) for task_id in maybe_list(arguments["task_id"]) or ()]
-            for task_id in task_ids:
-                revoke(self.app, task_id, terminate=command == "terminate" or bool(arguments.get("terminate")))
-            text = f"revoked {', '.join(task_ids)}"
+        if command in UNSUPPORTED:
+            raise unsupported(f"the remote command {command!r}", UNSUPPORTED[command])
+        replies: Iterator[tuple[Node, Any]]
+        if command in ("revoke", "terminate"):
+            text = self._revoke(arguments | {"terminate": True} if command == "terminate" else arguments)
+            nodes = list_nodes(store_of(self.app)) if call.get("reply") else []
+            replies = ((node, {"ok": text}) for node in nodes if is_chosen(node.name, call))
         else:
-            advice = f"Use `{ALTERNATIVES.get(command, 'ff workers')}` or FlowFabric's console."
-            raise unsupported(f"the remote command {command!r}", advice)
+            replies = self._ask_workers(command, arguments, call)
         if not call.get("reply"):
             return None
-        nodes = set(list_nodes(store_of(self.app)))
-        nodes &= set(maybe_list(call.get("destination")) or nodes)
-        replies = [{node: {"ok": text}} for node in sorted(nodes)][: call.get("limit") or None]
-        for reply in replies if call.get("callback") else ():
-            call["callback"](reply)
+        collected = []
+        for node, reply in itertools.islice(replies, call.get("limit") or None):
+            collected.append({node.name: reply})
+            if call.get("callback"):
+                call["callback"](collected[-1])
+        return collected
+
+    def _revoke(self, arguments: Fields) -> str:
+        task_ids = [str(task_id) for task_id in maybe_list(arguments["task_id"]) or ()]
+        name = signal.Signals(platforms.signals.signum(arguments.get("signal") or "TERM")).name
+        for task_id in task_ids:
+            revoke(self.app, task_id, name if arguments.get("terminate") else None)
+        return f"revoked {', '.join(task_ids)}"
+
+    def _ask_workers(self, command: str, arguments: Fields, call: Fields) -> Iterator[tuple[Node, Any]]:
+        """Sends the command at once, and reads the replies on demand."""
+        store, timeout_s = store_of(self.app), call.get("timeout") or 1.0
+        nodes = list_nodes(store)
+        chosen = [node for node in nodes if is_chosen(node.name, call)]
+        runs = send_command(store, chosen, command, arguments, self.app.conf.task_serializer, timeout_s)
+        replies = collect_replies(self.app, store, runs, timeout_s)
+        if command in ("scheduled", "dump_schedule"):
+            responsive = sorted(node for node, _ in replies)
+            return ((node, list(list_scheduled(self.app, store, node, responsive))) for node in responsive)
+        if command in ("revoked", "dump_revoked"):
+            revoked = list_revoked(store)
+            return ((node, revoked) for node, _ in replies)
         return replies
 
 
-def list_nodes(store: Store) -> Iterator[str]:
-    """A Celery worker's ID is NODE/PID/RANDOM."""
-    cursor = None
-    while True:
-        with translating_outages():
-            page = store.client.call("list_workers", after=cursor, limit=100).body
-        for worker in page.get("workers", ()):
-            if RECORD_TASK in worker.get("lanes", ()):
-                yield worker["worker_instance_id"].rsplit("/", 2)[0]
-        if not (cursor := page.get("cursor")):
-            return
+def is_chosen(node_name: Any, call: Fields) -> bool:
+    if destination := maybe_list(call.get("destination")):
+        return node_name in destination
+    return not (call.get("pattern") and call.get("matcher")) or bool(match(node_name, call["pattern"], call["matcher"]))

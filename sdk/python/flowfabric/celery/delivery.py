@@ -1,8 +1,10 @@
 """What the transport and the result backend know about the message that the calling code is executing."""
 
+import contextlib
 import dataclasses
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar
+from typing import Any
 
 from .messages import Message
 from .store import Fields, Store
@@ -19,6 +21,8 @@ class Delivery:
     retry: Message | None = None  # becomes the run's next attempt
     sent_outside_step: str | None = None  # the name of such a task, if its ID was chosen in advance
     state: Fields | None = None  # the last that was stored for this task; it becomes the run's result
+    outcome: Any = None  # the state and the exception, if the task has raised one
+    is_failure_reported = False  # through the signal task_failure
 
     def has_id(self, task_id: object) -> bool:
         return str(task_id) == str(self.request["id"])
@@ -29,6 +33,15 @@ class Delivery:
 
 
 current_delivery: ContextVar[Delivery | None] = ContextVar("flowfabric.celery.delivery", default=None)
+
+
+@contextlib.contextmanager
+def delivering(delivery: Delivery) -> Iterator[None]:
+    token = current_delivery.set(delivery)
+    try:
+        yield
+    finally:
+        current_delivery.reset(token)
 
 
 def delivery_from(store: Store) -> Delivery | None:

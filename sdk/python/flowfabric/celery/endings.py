@@ -3,7 +3,7 @@
 from celery.exceptions import TaskRevokedError, TimeLimitExceeded, WorkerLostError
 
 from .._encryption.responses import decrypt_description
-from .revocation import REVOKED
+from .revocation import ANNOUNCED, REVOKED
 from .store import Fields, Store
 
 REPORTED = {"reported_to_celery": True}  # the details of an error that has reached the backend and the errbacks
@@ -15,7 +15,7 @@ def unreported_error(store: Store, run: Fields) -> Exception | None:
     details, reason = error.get("details"), store.client.keys.decrypt_text(run.get("reason", ""), "error")
     found: Exception | None
     if run["status"] == "cancelled":
-        found = TaskRevokedError(reason or REVOKED)
+        found = TaskRevokedError(reason.removesuffix(ANNOUNCED) or REVOKED)
     elif run["status"] not in ("failed", "timed_out"):
         found = None
     elif "max_reclaims_exceeded" in (error.get("type"), reason):

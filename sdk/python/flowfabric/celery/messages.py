@@ -14,7 +14,7 @@ from celery.utils.time import maybe_iso8601, maybe_make_aware
 from kombu.compression import decompress
 
 from ..call import Options
-from .payloads import pack, unpack, wrap
+from .payloads import pack, unpack, unwrap, wrap
 from .store import ID_TAG, Fields, Store
 
 
@@ -57,24 +57,37 @@ def encode_input(message: Fields) -> Fields:
     return fields | {"message": pack({"headers": headers, "properties": message["properties"]})}
 
 
-def decode_headers(fields: Fields, task: str, default_id: str, queue: str) -> Fields:
-    """Returns the attributes of `self.request`, except for those in the body."""
+def decode_message(fields: Fields, task: str, default_id: str, queue: str) -> tuple[Fields, Fields]:
+    """Returns the headers and the properties."""
     message = unpack(fields.get("message") or {})
     properties = message.get("properties", {})
     route = properties.get("delivery_info") or {"exchange": "", "routing_key": queue}
-    return {
-        "id": default_id,
-        "retries": 0,
-        **message.get("headers", {}),
-        "task": task,
+    headers = {"id": default_id, "retries": 0, **message.get("headers", {}), "task": task}
+    return headers, {**properties, "delivery_info": {**route, "redelivered": False}}
+
+
+def decode_headers(fields: Fields, task: str, default_id: str, queue: str) -> Fields:
+    """Returns the attributes of `self.request`, except for those in the body."""
+    headers, properties = decode_message(fields, task, default_id, queue)
+    return headers | {
         "properties": properties,
         "reply_to": properties.get("reply_to"),
         "correlation_id": properties.get("correlation_id"),
-        "delivery_info": {**route, "priority": properties.get("priority"), "redelivered": False},
+        "delivery_info": {**properties["delivery_info"], "priority": properties.get("priority")},
     }
 
 
+def wrapped_body(fields: Fields) -> Any:
+    return fields.get("body") or [fields.get("args") or [], fields.get("kwargs") or {}, fields.get("canvas") or {}]
+
+
+def to_kombu_message(fields: Fields, headers: Fields, properties: Fields) -> Fields:
+    """The inverse of `encode_input`."""
+    data, kind, encoding = unwrap(wrapped_body(fields))
+    content = {"body": data, "content-type": kind, "content-encoding": encoding}
+    return content | {"headers": headers, "properties": properties}
+
+
 def decode_body(fields: Fields, accept: Collection[str]) -> Fields:
-    body: Any = fields.get("body") or [fields.get("args") or [], fields.get("kwargs") or {}, fields.get("canvas")]
-    args, kwargs, canvas = unpack(body, accept)
+    args, kwargs, canvas = unpack(wrapped_body(fields), accept)
     return {**(canvas or {}), "args": args, "kwargs": kwargs}

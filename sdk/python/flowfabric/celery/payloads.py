@@ -37,7 +37,11 @@ def accepted_types(app: Any) -> Collection[str]:
 
 def unpack(packed: Any, accept: Collection[str] = (JSON,)) -> Any:
     """Raises ContentDisallowed unless `accept` has the content type."""
-    if isinstance(packed, dict) and (encoded := packed.get(ENCODED)):
-        data = base64.b64decode(encoded["base64"])
-        return serialization.loads(data, encoded["content_type"], encoded["content_encoding"], accept=accept)
-    return serialization.loads(json.dumps(packed), JSON, "utf-8", accept=accept)
+    return serialization.loads(*unwrap(packed), accept=accept)
+
+
+def unwrap(wrapped: Any) -> tuple[str | bytes, str, str]:
+    """Returns the data, its content type and its encoding."""
+    if isinstance(wrapped, dict) and (encoded := wrapped.get(ENCODED)):
+        return base64.b64decode(encoded["base64"]), encoded["content_type"], encoded["content_encoding"]
+    return json.dumps(wrapped), JSON, "utf-8"

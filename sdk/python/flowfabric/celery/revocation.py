@@ -12,14 +12,17 @@ REVOKED_TAG = "celery.revoked"
 REMEMBER_S = 14 * DAY_S
 
 # The reasons of cancellations, which are also the messages of Celery's TaskRevokedError.
-REVOKED, TERMINATED, EXPIRED = "revoked", "terminated", "expired"
+REVOKED, TERMINATED, EXPIRED, PURGED = "revoked", "terminated", "expired", "purged"
+ANNOUNCED = " (reported to Celery)"  # ends the reason if the worker has already sent task_revoked
 
 
-def revoke(app: Any, task_id: str, *, terminate: bool) -> None:
-    store = store_of(app)
-    store.write_record(REVOKED_TAG, task_id, True, REMEMBER_S)  # first, so that a run that is not listed finds it
+def revoke(app: Any, task_id: str, signal_name: str | None) -> None:
+    """With a signal, the worker also terminates a running task."""
+    store, terminate = store_of(app), bool(signal_name)
+    # First, so that a run that is not listed finds the record.
+    store.write_record(REVOKED_TAG, task_id, signal_name or True, REMEMBER_S)
     runs = list_unfinished_runs(store, task_id)
-    are_stopped = [cancel_run(store, run, terminate) for run in runs]
+    are_stopped = [cancel_run(store, run, cancellation_reason(run, terminate)) for run in runs]
     # A worker reports the cancellation too, but it may be busy for a long time.
     backend = app.backend
     if all(are_stopped) and not isinstance(backend, DisabledBackend) and backend.get_state(task_id) == states.PENDING:
@@ -35,17 +38,29 @@ def cancellation_reason(run: Fields, terminate: bool) -> str:
     return TERMINATED if terminate and run["status"] == "running" else REVOKED
 
 
-def cancel_run(store: Store, run: Fields, terminate: bool) -> bool:
+def cancel_run(store: Store, run: Fields, reason: str) -> bool:
     """Returns False if the task may still finish, or has just done so."""
-    reason = cancellation_reason(run, terminate)
     try:
         with translating_outages():
-            response = store.client.call("cancel_execution", execution_id=run["id"], reason=reason, ask=not terminate)
+            response = store.client.call("cancel_execution", execution_id=run["id"], reason=reason, ask=True)
     except FlowFabricError as error:
         if error.code != "execution_not_active":
             raise
         return False
     return bool(response.body.get("public_state") == "cancelled")
+
+
+def purge(store: Store, queue: str) -> int:
+    """Cancels the Celery tasks that have not started, and returns their number."""
+    runs = store.list_runs(queue=queue, status="queued,throttled,scheduled", limit=1000)
+    unstarted = (run for run in runs if ID_TAG in run.get("tags", ()) and "started_at" not in run)
+    return sum(cancel_run(store, run, PURGED) for run in unstarted)
+
+
+def find_termination_signal(store: Store, task_id: str) -> str | None:
+    """A run's reason cannot name the signal, because a termination may follow a plain revocation."""
+    value = store.find_record(REVOKED_TAG, task_id)
+    return value if isinstance(value, str) else None
 
 
 def was_revoked_before_sending(store: Store, request: Fields) -> bool:

@@ -78,7 +78,7 @@ class Store:
     def list_runs(self, **query: object) -> Iterator[Fields]:
         """Newest first."""
         while True:
-            page = self.get("/v1/runs", 0, limit=PAGE_RUNS, **query)
+            page = self.get("/v1/runs", 0, **{"limit": PAGE_RUNS} | query)
             yield from page["runs"]
             if not page.get("next"):
                 return

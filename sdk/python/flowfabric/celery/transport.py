@@ -1,9 +1,9 @@
-"""A kombu transport that only sends. Each task message becomes a run."""
+"""A kombu transport. Each task message becomes a run, and a worker's bootstep delivers runs as messages."""
 
 import functools
 import logging
 from collections.abc import Iterable
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Protocol
 
 from celery.exceptions import ImproperlyConfigured
 from kombu.transport import virtual
@@ -13,13 +13,14 @@ from .._definition.names import check_queue
 from ..context import running_step
 from .delivery import delivery_from
 from .messages import Message, encode_input
+from .remote.events import Listener, outbox_of
+from .revocation import purge
 from .store import SCHEME, Fields, Store, get_store
 from .unsupported import check_exchange, unsupported
 
 log = logging.getLogger("flowfabric")
 
 LAST_REDIS_PRIORITY = 9
-NO_EVENTS = "FlowFabric sends no Celery events, so Flower shows nothing. Use FlowFabric's console instead."
 NO_PRIORITY_ORDER = (
     "A task has a priority, and the highest number starts first, as on RabbitMQ. Redis has the opposite order. "
     'Set "priority_order" to "amqp" or "redis" in broker_transport_options.'
@@ -41,10 +42,21 @@ def list_bindings(queues: Iterable[Any]) -> list[tuple[str, str, str, str]]:
     ]
 
 
+class Source(Protocol):
+    """Provides the messages of a connection that consumes."""
+
+    def wait(self, timeout_s: float | None) -> None:
+        """Delivers what has arrived, or raises TimeoutError."""
+
+    def serves(self, queue: str) -> bool: ...
+    def acknowledge(self, tag: str, requeue: bool) -> None: ...
+
+
 class Channel(virtual.Channel):
     def __init__(self, connection: Transport, **options: Any) -> None:
         super().__init__(connection, **options)
         self._store = connection.store
+        self._transport: Any = connection
         settings = connection.client.transport_options
         self._priority_order = settings.get("priority_order")
         if self._priority_order not in (None, "amqp", "redis"):
@@ -67,7 +79,7 @@ class Channel(virtual.Channel):
     def basic_publish(self, message: Fields, exchange: str, routing_key: str, **_options: Any) -> None:
         headers = message["headers"]
         if headers.keys() == {"hostname"}:
-            warn_once(NO_EVENTS)
+            outbox_of(self._store).add(exchange, routing_key, message)
             return
         if not headers.keys() >= {"task", "id"}:
             raise unsupported("task_protocol=1, or a message that is not a task")
@@ -93,14 +105,39 @@ class Channel(virtual.Channel):
             else:
                 outgoing.submit(self._store)
 
-    def basic_consume(self, *_args: Any, **_options: Any) -> NoReturn:
-        advice = "Start workers with `celery worker`, and use FlowFabric's console instead of Flower."
-        raise unsupported("consuming messages or events through kombu", advice)
+    def basic_consume(self, queue: str, no_ack: bool, callback: Any, consumer_tag: str, **options: Any) -> None:
+        transport = self._transport
+        exchanges = {binding.exchange for binding in self.state.queue_bindings(queue)}
+        if transport.client.transport_options.get("event_exchange", "celeryev") in exchanges:
+            transport.source = transport.source or Listener(self._store, self._deliver_event)
+        if not (isinstance(transport.source, Listener) or (transport.source and transport.source.serves(queue))):
+            self.basic_get()
+        super().basic_consume(queue, True, callback, consumer_tag, **options)
 
-    basic_get = basic_consume
+    def basic_cancel(self, consumer_tag: str) -> None:
+        super().basic_cancel(consumer_tag)
+        if isinstance(listener := self._transport.source, Listener) and not self._transport._callbacks:
+            self._transport.source = None
+            listener.close()
 
-    def queue_purge(self, queue: str, **_options: Any) -> NoReturn:
-        raise unsupported("purging a queue through Celery", f"Use `ff cancel --queue {queue} --status queued`.")
+    def _deliver_event(self, exchange: str, routing_key: str, message: Fields) -> bool:
+        callbacks = [*filter(None, map(self._transport._callbacks.get, self._lookup(exchange, routing_key)))]
+        for callback in callbacks:
+            callback(message)
+        return bool(callbacks)
+
+    def basic_get(self, *_args: Any, **_options: Any) -> NoReturn:
+        raise unsupported("consuming messages through kombu", "Start workers with `celery worker`.")
+
+    def basic_ack(self, delivery_tag: str, multiple: bool = False) -> None:
+        self.basic_reject(delivery_tag)
+
+    def basic_reject(self, delivery_tag: str, requeue: bool = False) -> None:
+        if source := self._transport.source:
+            source.acknowledge(delivery_tag, requeue)
+
+    def queue_purge(self, queue: str, **_options: Any) -> int:
+        return purge(self._store, queue)
 
     def _find_queues(self, exchange: str, routing_key: str) -> list[str]:
         check_exchange(exchange, self.state.exchanges.get(exchange, {}).get("type", "direct"))
@@ -123,6 +160,8 @@ class Transport(virtual.Transport):
     Channel = Channel
     can_parse_url = True
     driver_type = driver_name = SCHEME
+    implements = virtual.Transport.implements.extend(asynchronous=True)
+    source: Source | None = None
 
     @functools.cached_property
     def store(self) -> Store:
@@ -130,8 +169,15 @@ class Transport(virtual.Transport):
         return get_store(options.get("url") or f"{SCHEME}+{self.client.hostname}", options)
 
     def establish_connection(self) -> Any:
-        self.store.get("/healthz")  # health checks expect `ensure_connection` to fail during an outage
+        if not self.source:  # a worker waits for the store by itself
+            self.store.get("/healthz")  # health checks expect `ensure_connection` to fail during an outage
         return super().establish_connection()
+
+    def drain_events(self, connection: Any, timeout: float | None = None, **_options: Any) -> None:
+        if self.source:
+            self.source.wait(timeout)
+        else:
+            super().drain_events(connection, timeout)
 
     def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:
         url: str = self.client.transport_options.get("url", uri)

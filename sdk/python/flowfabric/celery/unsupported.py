@@ -1,17 +1,17 @@
 """Rejects the features of Celery that the adapter leaves out. Each error names an alternative."""
 
 import os
-from collections.abc import Mapping
 from typing import Any
 
 from celery.app.task import Task
+from celery.bootsteps import ConsumerStep
 from celery.exceptions import ImproperlyConfigured
 from celery.utils.imports import symbol_by_name
 
 from .store import SCHEME, is_flowfabric_url
 
 KEEP_A_BROKER = "Remove it, or keep a message broker for this application."
-POOLS = {f"celery.concurrency.{name}": name for name in ("prefork", "thread", "solo")}
+POOLS = {f"celery.concurrency.{name}": name for name in ("prefork", "gevent", "thread", "solo")}
 
 
 def unsupported(feature: str, alternative: str = KEEP_A_BROKER) -> Exception:
@@ -33,31 +33,32 @@ def check_exchange(name: str, kind: str) -> None:
 
 
 def check_pool(pool: type) -> str:
-    """Returns "prefork", "thread" or "solo"."""
-    name = POOLS.get(pool.__module__)
+    """Returns "prefork", "gevent", "thread" or "solo", also for a subclass of these pools."""
+    name = next((POOLS[base.__module__] for base in pool.__mro__ if base.__module__ in POOLS), None)
     if name is None:
-        raise unsupported(f"the pool {pool.__module__}", "Use --pool threads.")
+        raise unsupported(f"the pool {pool.__module__}", "Use --pool threads or --pool gevent.")
     if name == "prefork" and not hasattr(os, "fork"):
         raise unsupported("the prefork pool on this system", "Use --pool threads.")
     return name
 
 
-def check_worker(app: Any, options: Mapping[str, Any]) -> None:
-    if options.get("autoscale"):
-        raise unsupported("--autoscale", "Set a fixed --concurrency. Processes start on demand up to that number.")
-    if (options.get("pool_start_method") or app.conf.get("worker_pool_start_method")) == "spawn":
+def check_worker(worker: Any) -> None:
+    app, pool = worker.app, check_pool(worker.pool_cls)
+    if getattr(worker, "pool_start_method", None) == "spawn" and pool == "prefork":
         raise unsupported("the pool start method 'spawn'", "Use 'fork', or --pool threads.")
     if app.conf.task_protocol != 2:
         raise unsupported(f"task_protocol={app.conf.task_protocol!r}")
     if app.conf.task_serializer == "auth":
         raise unsupported("message signing")
-    for step in (*app.steps["worker"], *app.steps["consumer"]):
-        advice = "Move its code to a worker signal such as worker_init, or keep a message broker."
-        raise unsupported(f"the bootstep {getattr(step, 'name', step)}", advice)
+    steps: list[Any] = [*map(symbol_by_name, app.steps["consumer"])]
+    for step in steps:
+        if issubclass(step, ConsumerStep):
+            raise unsupported(f"the bootstep {step.name}, which consumes its own queues")
     for queue in app.amqp.queues.consume_from.values():
         if queue.exchange:
             check_exchange(queue.exchange.name, queue.exchange.type)
-    for task in app.tasks.values():
-        for hook in ("Request", "Strategy"):
-            if symbol_by_name(getattr(type(task), hook)) is not symbol_by_name(getattr(Task, hook)):
-                raise unsupported(f"the custom {hook} of the task {task.name}")
+
+
+def check_task(task: Any) -> None:
+    if symbol_by_name(type(task).Strategy) is not symbol_by_name(Task.Strategy):
+        raise unsupported(f"the custom Strategy of the task {task.name}")

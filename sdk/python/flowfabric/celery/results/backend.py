@@ -17,6 +17,7 @@ from .reader import StateReader
 from .waiting import await_tasks
 
 GROUP_TAG = "celery.group"
+FOLLOW_UPS = ("chord", "chain", "callbacks", "errbacks")  # attributes of a request
 FOREVER_S = 3650 * DAY_S
 MIN_FAILURE_RETENTION_S = 14 * DAY_S
 
@@ -51,8 +52,8 @@ class Backend(BaseBackend):
             self.store.write_record(ID_TAG, task_id, packed, self.retention_s)
             return result
         delivery.state = packed
-        # A chord's callback can start before this run has completed, and may read its state.
-        if delivery.expose_state and (state != states.SUCCESS or delivery.request.get("chord")):
+        # A successor may read this state before the run has completed, and a crash in a hook must not call an errback.
+        if delivery.expose_state and (state != states.SUCCESS or any(map(delivery.request.get, FOLLOW_UPS))):
             delivery.expose_state(shrink(self.store, packed, self.failure_retention_s))
         return result
 

@@ -1,1 +1,1 @@
-"""What `celery worker` runs on a FlowFabric broker. Programs that only send tasks never import it."""
+"""Feeds Celery's own worker with runs. bootstep.py is the entry point."""

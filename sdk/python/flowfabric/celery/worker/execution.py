@@ -9,19 +9,24 @@ from celery import states
 from celery.exceptions import Reject, Retry, WorkerLostError
 
 from ..._telemetry.sentry_events import ignoring_in_sentry
-from ...errors import CancelAsked, FlowFabricError, TaskEnded
+from ...errors import FlowFabricError
 from ...runtime.calls.task_calls import Pending
 from ...runtime.failures.failure import failed_step_fields, failure_fields
 from ...runtime.machine.ending import end
+from ...runtime.machine.invocation import Invocation
 from ...task import NO_OPTIONS, Task
 from ..delivery import Delivery, current_delivery
 from ..endings import REPORTED
-from ..messages import decode_body, decode_headers, read_time
-from ..revocation import EXPIRED, REVOKED, was_revoked_before_sending
-from ..store import Fields
+from ..messages import decode_body, decode_headers
+from ..payloads import unpack
+from ..results.backend import Backend
+from ..results.large_values import expand
+from ..results.reader import STATE_VALUE
+from ..store import Fields, to_text
 from . import reporting
+from .internals import TraceCall, TraceResult, call_tracer, is_interruption
 from .journal import Journal
-from .node import Node, is_interruption
+from .node import Node
 
 
 class LateAckTask(Task):
@@ -47,109 +52,108 @@ class EarlyAckTask(Task):
 
 
 class Execution:
-    def __init__(self, node: Node, celery_task: Any, task: Task, submitted: Fields) -> None:
-        self._node = node
-        self._celery_task = celery_task
-        self._session = session = task._calls.session
-        self._journal = journal = Journal(task, submitted)
-        queue = task._claim["queue"]
-        self._request = request = decode_headers(journal.current_input(), celery_task.name, task.key or task.id, queue)
-        request["hostname"] = node.name
-        request["delivery_info"]["redelivered"] = journal.is_redelivered()
-        if journal.follows_manual_retry():
-            request.update(retries=0, expires=None)
-        self._delivery = Delivery(
-            node.store, task.id, queue, request, journal.expose_state, journal.has_capacity_for_retry()
+    """A pool process uses it to execute the task. The main process uses it if the pool process could not finish."""
+
+    def __init__(self, node: Node, run: Invocation, journal: Journal, request: Fields) -> None:
+        self.task = node.app.tasks[run.claim["task"]]
+        self.result: TraceResult | None = None  # for Celery's Request
+        self.rejection: Exception | None = None  # which Celery's Request has to report before the run ends
+        self.delivery = Delivery(
+            node.store, run.run_id, run.claim["queue"], request, journal.expose_state, journal.has_capacity_for_retry()
         )
-        session.task = (LateAckTask if celery_task.acks_late else EarlyAckTask)(session, {})
+        self._node = node
+        self._run = run
+        self._journal = journal
+        self._request = request
 
-    def run(self) -> Fields | None:
-        current_delivery.set(self._delivery)
-        return self._node.call_in_context(self._execute)
-
-    def _execute(self) -> Fields | None:
+    def trace(self, call: TraceCall) -> Fields | None:
+        """Returns the run's result, unless the run has ended in another way."""
+        task = self.task
+        error: Any
         try:
-            self._request.update(decode_body(self._journal.current_input(), self._node.accept))
-        except Exception as error:
-            self._report_and_fail(error)
-        if self._journal.has_started():
-            return self._handle_lost_worker("The worker was lost while it executed the task, which has no acks_late.")
-        if reason := self._reason_to_cancel():
-            raise CancelAsked(reason)
-        reporting.report_receipt(self._node, self._celery_task, self._request)
-        if not self._celery_task.acks_late:
-            self._journal.save_start(self._node.name)
-        try:
-            info = self._trace()
-        except Reject as rejection:
-            return self._finish(states.REJECTED, rejection)
-        except BaseException as error:
-            if type(error).__module__.startswith("flowfabric.") and not isinstance(error, Exception):
-                raise  # the run is suspended, or has lost its lease
-            return self._handle_lost_worker(f"The task raised {error!r}.")
-        return self._finish(info.state, info.retval) if info else self._finish(states.SUCCESS, None)
-
-    def _reason_to_cancel(self) -> str | None:
-        invocation = self._session.invocation
-        if invocation.cancel_reason is not None:
-            return invocation.cancel_reason
-        if self._journal.is_resuming():
-            return None
-        if time.time() > (read_time(self._request.get("expires"), self._node.app.timezone) or math.inf):
-            return EXPIRED
-        is_revoked = not self._journal.manual_retries and was_revoked_before_sending(self._node.store, self._request)
-        return REVOKED if is_revoked else None
-
-    def _trace(self) -> Any:
-        task, request, worker = self._celery_task, self._request, self._node.worker
-        hard_s, soft_s = request.get("timelimit") or (None, None)
-        soft_s = soft_s or task.soft_time_limit or worker.soft_time_limit
-        hard_s = hard_s or task.time_limit or worker.time_limit
-        tracer = self._node.tracer(task)
-        ignoring_interruptions = ignoring_in_sentry(lambda error: is_interruption(task, error))
-        with ignoring_interruptions, self._node.time_limits.enforce(soft_s, hard_s):
-            return tracer(request["id"], request["args"], request["kwargs"], request).info
-
-    def _finish(self, state: str, error: Any) -> Fields | None:
-        retry = self._delivery.retry
-        if is_interruption(self._celery_task, error):
+            with ignoring_in_sentry(lambda error: is_interruption(task, error)):
+                self.result = call_tracer(task, self._node.name, call)
+            outcome = self.delivery.outcome
+            state, error = getattr(outcome, "state", states.SUCCESS), outcome and outcome.retval
+        except Reject as rejection:  # from a hook
+            state, error = states.REJECTED, rejection
+        if is_interruption(task, error):
             raise error
+        if state == states.REJECTED and not (error.requeue and task.acks_late):
+            self.rejection = Reject(str(error.reason), requeue=False)
+            state = states.IGNORED
+        return self.finish(state, error)
+
+    def finish(self, state: str, error: Any) -> Fields | None:
+        retry = self.delivery.retry
         if retry and state == states.RETRY:
             self._journal.save_retry(retry.input)
-            self._end_attempt(error.exc or error, retry_in_s=(retry.start_at() or 0) - time.time())
-        if retry:  # the task caught Retry or passed throw=False, so this run has an outcome of its own
+            self.end_attempt(error.exc or error, retry_in_s=(retry.start_at() or 0) - time.time())
+        elif retry:  # the task caught Retry or passed throw=False, so this run has an outcome of its own
             retry.submit(self._node.store)
         if state == states.REJECTED:
-            if error.requeue and self._celery_task.acks_late:
-                self._end_attempt(error, retry_in_s=0)
-            self._report_and_fail(error)
-        if state == states.FAILURE:
-            self._end_attempt(error)
-        return self._delivery.state
+            self.end_attempt(error, retry_in_s=0)
+        elif state == states.FAILURE:
+            self.end_attempt(error)
+        return self.delivery.state
 
-    def _handle_lost_worker(self, reason: str) -> Fields | None:
-        task, error = self._celery_task, WorkerLostError(reason)
-        has_retries = task.max_retries is None or self._request["retries"] < task.max_retries
-        if has_retries and getattr(task, "retry_on_worker_lost", False):
-            reporting.retry_lost_task(task, self._request, error)
-            return self._finish(states.RETRY, Retry(exc=error))
-        self._report_and_fail(error)
-
-    def _report_and_fail(self, error: Exception) -> NoReturn:
-        with contextlib.suppress(Exception):
-            reporting.report_failure(self._celery_task, self._request, error)
-            self._end_attempt(error)
-        self._end_attempt(error, is_reported=False)  # the failure handler tries again
-
-    def _end_attempt(self, error: Any, retry_in_s: float | None = None, *, is_reported: bool = True) -> NoReturn:
-        """Raising the error instead would log it and send it to Sentry a second time."""
-        error = error if isinstance(error, BaseException) else Retry(error)
-        described = failure_fields(error, (), is_permanent=True)["error"]
-        fields: Fields = {"error": described}
-        if retry_in_s is None:
-            fields |= {"final": True, **failed_step_fields(error)}
-            described["details"] = REPORTED if is_reported else None
+    def handle_lost_worker(self) -> None:
+        """An earlier invocation has started the task, which has no `acks_late`."""
+        if self.complete_if_succeeded():
+            return
+        self._request.update(decode_body(self._journal.current_input(), self._node.accept))
+        error = WorkerLostError("The worker was lost while it executed the task, which has no acks_late.")
+        if self.may_retry_lost_task():
+            reporting.retry_lost_task(self.task, self._request, error)
+            self.finish(states.RETRY, Retry(exc=error))
         else:
-            fields["retry_after_ms"] = max(0, math.ceil(retry_in_s * 1000))
-        end(self._session.invocation, "finish", fields)
-        raise TaskEnded
+            self.report_and_fail(error)
+
+    def may_retry_lost_task(self) -> bool:
+        has_retries = self.task.max_retries is None or self._request["retries"] < self.task.max_retries
+        return bool(has_retries and getattr(self.task, "retry_on_worker_lost", False))
+
+    def complete_if_succeeded(self) -> bool:
+        """A process can die in a hook, after the task has stored its result and sent its successors."""
+        backend: Any = self.task.backend
+        store, result = self._node.store, None
+        if isinstance(backend, Backend):
+            exposed = store.get(f"/v1/runs/{self._run.run_id}/values/{STATE_VALUE}").get("value")
+            value = store.client.keys.decrypt(exposed, f"value {STATE_VALUE}")
+            if value and value["attempt"] >= self._journal.attempt_of_start():
+                result = expand(store, value["state"])
+            has_succeeded = result and unpack(result, self.task.backend.accept)["status"] == states.SUCCESS
+        else:
+            has_succeeded = False
+            with contextlib.suppress(Exception):  # there may be no backend
+                has_succeeded = backend.get_task_meta(self._request["id"], cache=False)["status"] == states.SUCCESS
+        with self._run.lock:
+            if has_succeeded and not self._run.is_ended:
+                self._run.end("finish", None, to_text(result))
+        return bool(has_succeeded)
+
+    def report_and_fail(self, error: Exception) -> None:
+        with contextlib.suppress(Exception):
+            reporting.report_failure(self.task, self._request, error)
+            self.end_attempt(error)
+        self.end_attempt(error, is_reported=False)  # the failure handler tries again
+
+    def end_attempt(self, error: Any, retry_in_s: float | None = None, *, is_reported: bool = True) -> None:
+        """Raising the error instead would log it and send it to Sentry a second time."""
+        end(self._run, "finish", ending_fields(error, retry_in_s, is_reported=is_reported))
+
+
+def ending_fields(error: Any, retry_in_s: float | None = None, *, is_reported: bool) -> Fields:
+    """The fields of a `finish` command."""
+    error = error if isinstance(error, BaseException) else Retry(error)
+    described = failure_fields(error, (), is_permanent=True)["error"]
+    if retry_in_s is not None:
+        return {"error": described, "retry_after_ms": max(0, math.ceil(retry_in_s * 1000))}
+    described["details"] = REPORTED if is_reported else None
+    return {"error": described, "final": True, **failed_step_fields(error)}
+
+
+def request_of_lost_task(node: Node, run: Invocation, journal: Journal) -> Fields:
+    claim = run.claim
+    request = decode_headers(journal.current_input(), claim["task"], claim.get("key") or run.run_id, claim["queue"])
+    return request | {"hostname": node.name} | ({"retries": 0} if journal.follows_manual_retry() else {})

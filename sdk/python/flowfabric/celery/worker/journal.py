@@ -2,18 +2,21 @@
 
 import itertools
 import queue
+from collections.abc import Callable
 from typing import Any
 
 from ..._definition.step_limits import CALLS_STEP
 from ...errors import TaskEnded
 from ...failed_run import FailedRun
+from ...runtime.machine.invocation import Invocation
 from ...runtime.protocol.commands import error_of
-from ...task import Task
+from ...runtime.protocol.sender import LEASE_LOST
 from ..results.reader import STATE_VALUE
 from ..store import Fields, to_text
 
 STARTED_STEP = "celery.started"
 RETRY_STEP = "celery.retry"
+INPUT_FIELDS = ("args", "kwargs", "canvas", "body", "message")
 
 # Beyond these numbers, a retry creates another run. Every attempt loads all steps, and a run has at most 10,000.
 MAX_RETRIES = 100
@@ -22,11 +25,11 @@ MAX_RETRIES_BYTES = 16 << 20
 
 
 class Journal:
-    def __init__(self, task: Task, submitted: Fields) -> None:
-        self._task = task
-        self._submitted = submitted
-        self._invocation = invocation = task._calls.session.invocation
-        self._positions = itertools.count()
+    def __init__(self, invocation: Invocation, submitted: Fields, first_position: int = 0) -> None:
+        self._attempt: int = invocation.claim.get("attempt", 0)
+        self._submitted = {name: submitted.get(name) for name in INPUT_FIELDS}
+        self._invocation = invocation
+        self._positions = itertools.count(first_position)
         steps = invocation.history.steps
         with invocation.lock:
             own = [step_id for step_id in steps if step_id[0] in (STARTED_STEP, RETRY_STEP)]
@@ -39,6 +42,9 @@ class Journal:
         self.manual_retries: int = invocation.claim.get("retried", 0)
         # A crash increments the run's attempt, so that number cannot identify an attempt of the Celery task.
         self._start_key = f"{self.manual_retries}.{self._retries}"
+        self._start_records = 0  # each reverses the one before it
+        while (STARTED_STEP, self._record_key(self._start_records)) in steps:
+            self._start_records += 1
 
     def current_input(self) -> Fields:
         return self._submitted | dict(self._last.get("changes", {}))
@@ -47,7 +53,7 @@ class Journal:
         return bool(self._last.get("manual_retries", 0) != self.manual_retries)
 
     def is_redelivered(self) -> bool:
-        return bool(self._task.attempt > self._last.get("next_attempt", 0))
+        return bool(self._attempt > self._last.get("next_attempt", 0))
 
     def is_resuming(self) -> bool:
         """Whether the current attempt has already saved a step or finished a wait."""
@@ -58,14 +64,31 @@ class Journal:
         return any(step.seq > retry.seq and step.id[0] != CALLS_STEP for step in list(steps.values()))
 
     def has_started(self) -> bool:
-        return (STARTED_STEP, self._start_key) in self._invocation.history.steps
+        return self._start_records % 2 == 1
+
+    def attempt_of_start(self) -> int:
+        record = self._invocation.history.steps.get((STARTED_STEP, self._record_key(self._start_records - 1)))
+        return int(record.value(Any, STARTED_STEP).get("attempt", 0) if record else self._attempt)
 
     def has_capacity_for_retry(self) -> bool:
         maximum = MAX_RETRIES_WITH_STEPS if self._has_other_steps else MAX_RETRIES
         return bool(self._retries < maximum and self._last.get("total_bytes", 0) < MAX_RETRIES_BYTES)
 
-    def save_start(self, node: str) -> None:
-        self._save(STARTED_STEP, self._start_key, {"worker": node})
+    def save_start(self, node: str, on_result: Callable[[Fields], None]) -> None:
+        """This does not block."""
+        self._append_start_record({"worker": node, "attempt": self._attempt}, on_result)
+
+    def take_back_start(self) -> None:
+        """The task has not started after all, so another worker may execute it. This does not block."""
+        self._append_start_record({"started": False}, lambda _result: None)
+
+    def _append_start_record(self, value: Fields, on_result: Callable[[Fields], None]) -> None:
+        fields = {"name": STARTED_STEP, "key": self._record_key(self._start_records), "started_after": 0}
+        self._start_records += 1
+        self._post("save_step", fields, value, on_result)
+
+    def _record_key(self, number: int) -> str:
+        return f"{self._start_key}.{number}" if number else self._start_key
 
     def save_retry(self, fields: Fields) -> None:
         # The texts are compared because 1 == True.
@@ -75,26 +98,27 @@ class Journal:
         record = {
             "changes": changes,
             "manual_retries": self.manual_retries,
-            "next_attempt": self._task.attempt + 1,
+            "next_attempt": self._attempt + 1,
             "total_bytes": self._last.get("total_bytes", 0) + len(to_text(changes)),
         }
-        self._save(RETRY_STEP, str(self._retries + 1), record)
+        # The record follows no step, so `ff retry` doesn't mistake it for a compensation.
+        self._send("save_step", {"name": RETRY_STEP, "key": str(self._retries + 1), "started_after": 0}, record)
 
     def expose_state(self, state: Fields) -> None:
         """Unlike `Task.expose`, this returns only once the value is stored, because an errback may read it next."""
-        value = {"attempt": self._task.attempt, "state": state}
+        value = {"attempt": self._attempt, "state": state}
         self._send("expose", {"name": STATE_VALUE, "position": next(self._positions)}, value)
 
-    def _save(self, name: str, key: str, value: Fields) -> None:
-        """The record follows no step, so `ff retry` doesn't mistake it for a compensation."""
-        self._send("save_step", {"name": name, "key": key, "started_after": 0}, value)
+    def _post(self, command: str, fields: Fields, value: Fields, on_result: Callable[[Fields], None]) -> None:
+        with self._invocation.lock:
+            if not self._invocation.is_ended:
+                self._invocation.post(command, fields, on_result, to_text(value))
+                return
+        on_result(LEASE_LOST)
 
     def _send(self, command: str, fields: Fields, value: Fields) -> None:
         responses: queue.SimpleQueue[Fields] = queue.SimpleQueue()
-        with self._invocation.lock:
-            if self._invocation.is_ended:
-                raise TaskEnded
-            self._invocation.post(command, fields, responses.put, to_text(value))
+        self._post(command, fields, value, responses.put)
         if "error" in (response := responses.get()):
             raise TaskEnded if self._invocation.is_ended else error_of(response)
 

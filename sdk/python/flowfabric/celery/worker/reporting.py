@@ -1,50 +1,33 @@
-"""Sends the signals and stores the states that Celery's own worker handles outside the tracer."""
+"""Reports the endings that Celery's worker doesn't see, such as a lost machine or a cancellation in the console."""
 
 import contextlib
 import logging
 import signal
-import types
 from collections.abc import Iterator
 from typing import Any
 
 from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app.task import Context
-from celery.app.trace import LOG_RECEIVED
 from celery.exceptions import Retry, TaskRevokedError, TimeLimitExceeded
-from celery.worker.request import Request
 
 from ...failed_run import FailedRun
 from ..delivery import Delivery, current_delivery
 from ..endings import unreported_error
 from ..messages import decode_body, decode_headers
-from ..revocation import EXPIRED, TERMINATED
-from ..store import Fields
+from ..remote.events import outbox_of
+from ..revocation import ANNOUNCED, EXPIRED, TERMINATED
+from ..store import Fields, store_of
 from .journal import last_input
 from .node import Node
 
 log = logging.getLogger("celery.worker.request")
-receipt_log = logging.getLogger("celery.worker.strategy")
-
-
-def report_receipt(node: Node, task: Any, request: Fields) -> None:
-    if receipt_log.isEnabledFor(logging.INFO):
-        fields = {"id": request["id"], "name": request.get("shadow") or task.name, "eta": request.get("eta")}
-        fields |= {"args": request.get("argsrepr"), "kwargs": request.get("kwargsrepr")}
-        receipt_log.info(LOG_RECEIVED, fields, extra={"data": fields})
-    if signals.task_received.receivers:
-        canvas = {name: request.get(name) for name in ("callbacks", "errbacks", "chain", "chord")}
-        body = request["args"], request["kwargs"], canvas
-        message = types.SimpleNamespace(headers=request, body=body, payload=body)
-        message.properties, message.delivery_info = request["properties"], request["delivery_info"]
-        received = Request(message, hostname=node.name, app=node.app, task=task, decoded=True)
-        signals.task_received.send(sender=node.worker, request=received)
 
 
 def report_ending(node: Node, task: Any, failure: FailedRun) -> None:
     """Called after every unsuccessful run, including one that was cancelled in the console or killed."""
     run = node.store.get(f"/v1/runs/{failure.run_id}", input="false")
-    if not (error := unreported_error(node.store, run)):
+    if run.get("reason", "").endswith(ANNOUNCED) or not (error := unreported_error(node.store, run)):
         return
     fields = last_input(failure)
     request = decode_headers({}, task.name, failure.key or failure.run_id, run["queue"]) | {"hostname": node.name}
@@ -53,7 +36,7 @@ def report_ending(node: Node, task: Any, failure: FailedRun) -> None:
         request |= decode_body(fields, node.accept)
     current_delivery.set(Delivery(node.store, failure.run_id, run["queue"], request))
     report = report_revocation if isinstance(error, TaskRevokedError) else report_failure
-    node.call_in_context(lambda: report(task, request, error))
+    report(task, request, error)
 
 
 def report_revocation(task: Any, request: Fields, error: Exception) -> None:
@@ -62,6 +45,7 @@ def report_revocation(task: Any, request: Fields, error: Exception) -> None:
     task.backend.mark_as_revoked(context.id, reason, request=context, store_result=stores_errors(task, request))
     signum = signal.SIGTERM if reason == TERMINATED else None
     signals.task_revoked.send(task, request=context, terminated=bool(signum), signum=signum, expired=reason == EXPIRED)
+    send_event(task, "task-revoked", request, terminated=bool(signum), signum=signum, expired=reason == EXPIRED)
 
 
 def report_failure(task: Any, request: Fields, error: Exception) -> None:
@@ -73,6 +57,7 @@ def report_failure(task: Any, request: Fields, error: Exception) -> None:
             call_hook(task.after_return, states.FAILURE, error, context.id, context.args, context.kwargs, None)
         fields = {"task_id": context.id, "args": context.args, "kwargs": context.kwargs}
         signals.task_failure.send(task, exception=error, traceback=error.__traceback__, einfo=info, **fields)
+        send_event(task, "task-failed", request, exception=repr(error), traceback=info.traceback)
 
 
 def retry_lost_task(task: Any, request: Fields, error: Exception) -> None:
@@ -94,6 +79,14 @@ def handling(task: Any, request: Fields, error: Exception) -> Iterator[tuple[Any
         yield task.request, ExceptionInfo()
     finally:
         task.pop_request()
+
+
+def send_event(task: Any, kind: str, request: Fields, **fields: Any) -> None:
+    """A monitor would otherwise show the task as running forever."""
+    if task.send_events:
+        with task.app.events.default_dispatcher(hostname=request.get("hostname")) as dispatcher:
+            dispatcher.send(kind, uuid=request["id"], name=request.get("shadow") or task.name, **fields)
+        outbox_of(store_of(task.app)).flush()  # a pool process can exit without calling exit handlers
 
 
 def call_hook(hook: Any, *args: Any) -> None:

@@ -29,7 +29,7 @@ from ..protocol.senders import Senders
 from ..supervision.recycling import Recycling
 from .claims import Claim, Slots, Source, plan_sources
 from .idle_exit import IdleExit
-from .job import IsolatedRun, Job
+from .job import Executor, IsolatedRun, Job
 
 if TYPE_CHECKING:
     import asyncio
@@ -62,6 +62,7 @@ class Dispatcher(BaseHost):
         self._tasks = tasks
         self._process_options = process_options
         self._processes: Processes | None = None
+        self.executor: Executor | None = None  # the processes, unless an adapter sets its own before the start
         self._recycling: Recycling | None = None
         self._on_spent: Callable[[str], None] = lambda _reason: None
         self._timeouts: dict[str, int] = {}  # by lease, the entry in `running_steps` that shows the run's timeout
@@ -98,12 +99,12 @@ class Dispatcher(BaseHost):
             place, capacity = self.client.place, self._slots[False].capacity
             processes = Processes(self, leases.worker_id, place, leases.running_steps, options, capacity)
             with self._lock:
-                self._processes = self._processes or processes
+                self.executor = self._processes = self._processes or processes
         return self._processes
 
     def stop_processes(self, timeout_s: float) -> None:
-        if self._processes:
-            self._processes.stop(timeout_s)
+        if self.executor:
+            self.executor.stop(timeout_s)
 
     def start(self) -> None:
         add_context_to_log_records()
@@ -179,8 +180,8 @@ class Dispatcher(BaseHost):
     def stop(self, timeout_s: float) -> bool:
         """Releases the active runs. Returns False if the server could not be reached in time."""
         self.health.stop()
-        if self._processes:
-            self._processes.kill_busy()  # before another worker can start their steps again
+        if self.executor:
+            self.executor.kill_busy()  # before another worker can start their steps again
         with self._lock:
             held = list(self._held.values())
         release([invocation for invocation, _ in held])
@@ -322,6 +323,8 @@ class Dispatcher(BaseHost):
             job = Job(task.definition, task.function, invocation, runs, self)
             job.source, job.slots = source, self._slots[task.definition.uses_async_slot()]
             job.is_isolated = isinstance(run, IsolatedRun)
+            if "alone_ms" in run.claim:
+                job.runs_alone = not job.is_isolated or bool(self.executor and not self.executor.isolates_crashes)
             jobs.append(job)
         for job in jobs if batches else ():
             job.unfinished = len(job.runs)
@@ -351,11 +354,9 @@ class Dispatcher(BaseHost):
                 job.has_slot = True
                 job.slots.used += 1
                 admitted.append(job)
-                if job.is_isolated:
-                    continue
-                if "alone_ms" in job.invocation.claim:
+                if job.runs_alone:
                     self._alone = job
-                if recycling := self._recycling:
+                if not job.is_isolated and (recycling := self._recycling):
                     recycling.invocations += 1
                     self._check_recycling(recycling.reason() if recycling.has_reached_max_runs() else "")
         if any(source.free() > 0 for source in self._claimers):
@@ -398,7 +399,7 @@ class Dispatcher(BaseHost):
             claim = job.invocation.claim
             if timeout_ms := job.timeout_ms():
                 self._note_timeout(job, timeout_ms)
-            if job.is_isolated and not self.stragglers.current:
+            if job.is_isolated and not (self.stragglers.current or job.runs_alone):
                 self._start_isolated(job)
             elif "history" in claim or "alone_ms" in claim or self.stragglers.current or is_failure_handler(job):
                 if self._may_block(job) or not job.definition.uses_async_slot():
@@ -420,13 +421,13 @@ class Dispatcher(BaseHost):
                     self._timeouts[run.lease] = self.running_steps.add(run.lease, "", "", 0, 0, timeout_ms)
 
     def _start_isolated(self, job: Job) -> None:
-        processes = self.processes()
+        executor = self.executor or self.processes()
         with self._lock:
             if not job.has_slot:  # its lease is already lost
                 return
             job.needs_process = True
             job.running.add(job)
-        processes.run(job)
+        executor.run(job)
 
     def _hold_back(self, job: Job) -> None:
         """Waits for abandoned calls that the job must not overlap with, or releases its runs for a while."""
@@ -449,7 +450,7 @@ class Dispatcher(BaseHost):
 
     def _prepare_and_run(self, job: Job) -> None:
         invocation = job.invocation
-        if "alone_ms" in invocation.claim and not job.is_isolated:
+        if job.runs_alone:
             self._run_alone(job, invocation.claim["alone_ms"] / 1000)
         if self.stragglers.current:
             self._hold_back(job)
@@ -525,8 +526,8 @@ class Dispatcher(BaseHost):
             entry = self._timeouts.pop(invocation.lease, None)
         if entry:  # if the run has blocked the event loop, the renewer still needs its timeout
             self.call_on_loop(functools.partial(self.running_steps.remove, entry))
-        if job and job.needs_process and job.is_ended():
-            self.pool.run(functools.partial(self.processes().kill, job))
+        if job and job.needs_process and job.is_ended() and self.executor:
+            self.pool.run(functools.partial(self.executor.kill, job))
         if admitted:
             self.pool.run(lambda: self._start(admitted))
         if job and job.invocation is not invocation and job.is_ended():
@@ -551,6 +552,14 @@ class Dispatcher(BaseHost):
 
     def group_commands(self) -> contextlib.AbstractContextManager[None]:
         return self._sender.group()
+
+    def delay_commands(self, seconds: float) -> None:
+        """From now on, each request waits this long for further commands that can share its commit."""
+        self._sender.set_delay(seconds)
+
+    def resize(self, capacity: int) -> None:
+        """Sets the number of slots for sync tasks. It takes effect when a run ends, or with `fill_slots`."""
+        self._slots[False].capacity = capacity
 
     def lend_slot(self, session: Session, is_lent: bool) -> None:
         assert isinstance(session, Job)

@@ -1,5 +1,7 @@
 """A claimed run or batch, as the dispatcher tracks it."""
 
+from typing import Protocol
+
 from ..execution.session import Session
 from ..machine.history import Step
 from ..machine.invocation import Invocation
@@ -15,6 +17,7 @@ class Job(Session):
     loans = 0  # threads or branches that are waiting for another run
     has_slot = False
     is_isolated = False
+    runs_alone = False  # it has crashed a worker before, and could take other runs with it
     needs_process = False  # an isolated job keeps its slot until its process is idle or dead
 
     def lend(self, is_lent: bool) -> None:
@@ -32,6 +35,23 @@ class Job(Session):
 
     def abandoned_slots(self) -> Slots | None:
         return None if self.is_isolated else self.slots
+
+
+class Executor(Protocol):
+    """Executes a worker's isolated jobs, and passes each to `Dispatcher.finish_isolated` once its code has stopped."""
+
+    isolates_crashes: bool  # whether the worker outlives a job that kills its own process
+
+    def run(self, job: Job) -> None:
+        """This must not block."""
+
+    def kill(self, job: Job) -> None:
+        """The job has lost its lease."""
+
+    def kill_busy(self) -> None:
+        """The worker is about to release its runs."""
+
+    def stop(self, timeout_s: float) -> None: ...
 
 
 class IsolatedRun(Invocation):

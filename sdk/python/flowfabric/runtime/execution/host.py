@@ -77,7 +77,7 @@ class BaseHost:
         """Reads the stored steps that the function needs."""
         invocation = session.invocation
         if "history" in invocation.claim and not session.definition.batch_size:
-            self._load_history(invocation)
+            self.load_history(invocation)
         if is_failure_handler(session):
             invocation.failed_steps = self._read_failed_steps(invocation)
 
@@ -97,7 +97,7 @@ class BaseHost:
                 invocation.lose()
             return FailedSteps(self.keys, problem=problem)
 
-    def _load_history(self, invocation: Invocation) -> None:
+    def load_history(self, invocation: Invocation) -> None:
         sent = invocation.claim["history"]
         cached = self._cache.take(invocation.run_id, sent.get("id", ""))
         if sent.get("complete"):

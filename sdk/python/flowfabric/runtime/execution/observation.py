@@ -30,7 +30,7 @@ class Observation:
                 self._sentry_block = sentry.isolation_scope()
                 session.sentry_scope = self._sentry_block.__enter__()
                 set_run_tags(session.sentry_scope, session.run_id(), session.definition.name)
-            if API in sys.modules:
+            if API in sys.modules and session.has_span(step is not None):
                 self._span = start_span(session, step)
         except Exception as problem:
             log_hook_error(Observation, problem)

@@ -142,6 +142,13 @@ class Session:
             for stream in self.streams:
                 stream.break_cycles()
 
+    def has_span(self, is_step: bool) -> bool:
+        return True
+
+    def is_abort(self, problem: BaseException) -> bool:
+        """Whether the exception stops the invocation from outside, so that it is not the failure of a step."""
+        return False
+
     def limits(self) -> list[str]:
         return [name for run in self.runs for name in run.claim.get("limits", self.definition.limits)]
 

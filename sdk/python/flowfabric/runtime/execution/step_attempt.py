@@ -138,6 +138,9 @@ class StepAttempt:
     def is_unwanted(self) -> bool:
         return self.info._is_abandoned or self._session.invocation.is_ended
 
+    def is_abort(self, problem: BaseException) -> bool:
+        return self._session.is_abort(problem)
+
     def complete(self, value: Any) -> None:
         where = f"step {self.info.name}"
         if type(value) is types.CoroutineType:  # `isinstance` would count as a use of an unsaved value

@@ -212,6 +212,8 @@ def call_function(attempt: StepAttempt, call: StepCall, started: threading.Event
                 started.set()
             value = consume_lazy(call.function(*call.args, **call.kwargs))
     except BaseException as problem:  # even SystemExit only fails the step
+        if attempt.is_abort(problem):
+            raise
         attempt.fail(problem)
     else:
         attempt.complete(value)

@@ -12,14 +12,12 @@ import sys
 import threading
 import time
 from collections.abc import Collection
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
 
 from ..._embedded.interpreter import find_interpreter
 from ..._embedded.programs import NO_TERMINAL
 from ..._telemetry.log_context import log_fields
-from ...context import StepInfo
 from ..dispatch.job import Job
-from ..execution.step_attempt import timeout_error
 from ..liveness.running_steps import RunningSteps
 from ..machine.backoff_wait import MAX_BACKOFF_S
 from ..machine.ending import end, release
@@ -28,13 +26,13 @@ from ..machine.invocation import Host, Invocation
 from ..protocol.commands import Command, Emit
 from .channel import Message, Reader, Writer, encode
 from .process_tree import kill_tree
+from .supervised_steps import RunningStep, SupervisedSteps
 
 log = logging.getLogger("flowfabric")
 
 CHECK_S = 0.1  # for timeouts, and for the death of a process whose forks keep the socket open
 WATCH_AFTER_S = 0.2  # most invocations end sooner, and need no request for events
 EXPIRE_AFTER_S = 1.0  # past a run's timeout, if the server has not reported it
-RESPOND_S = 1.0  # past a step's timeout, if the process is too frozen to protect its other steps
 DRAIN_S = 1.0
 EXIT_S = 5.0  # for exit handlers
 BOOTSTRAP = (
@@ -57,30 +55,6 @@ class Owner(Protocol):
         """The process takes no more jobs. This may be called twice."""
 
 
-class ProcessHandle(Protocol):
-    pid: int
-    returncode: Any
-
-    def poll(self) -> int | None: ...
-    def wait(self, timeout: float | None = None) -> int: ...
-
-
-class RunningStep(NamedTuple):
-    info: StepInfo
-    entry: int
-    started_after: int
-    began: float
-    timeout_ms: int | None
-    timeout_fields: Fields  # of the fail_step command
-    is_cleanup: bool = False
-    deadline: float = math.inf
-    kill_at: float = math.inf  # set once the deadline has passed
-
-    def running_entry(self) -> Fields:
-        step = {"name": self.info.name, "key": self.info.key, "attempt": self.info.attempt}
-        return {**step, "started_after": self.started_after, "took_ms": round((time.monotonic() - self.began) * 1000)}
-
-
 class IsolatedProcess:
     job: Job | None = None
     task_names: Collection[str] = ()
@@ -94,7 +68,7 @@ class IsolatedProcess:
         self._worker = worker
         self._owner = owner
         self._running_steps = running_steps
-        self._steps: dict[int, RunningStep] = {}
+        self._steps = SupervisedSteps(running_steps)
         self._event_sources: dict[tuple[Any, ...], list[int]] = {}  # the numbers of the items in each open command
         self._watch_at = self._expire_at = self._kill_at = math.inf
 
@@ -113,7 +87,7 @@ class IsolatedProcess:
     def kill_after_cleanup(self) -> None:
         """The lease is lost. A running cleanup step gets the grace period, unless the run's time is up."""
         job = self.job
-        if job and not job.invocation.loss_reason and any(step.is_cleanup for step in list(self._steps.values())):
+        if job and not job.invocation.loss_reason and self._steps.has_cleanup():
             self._kill_at = min(self._kill_at, self._expire_at, time.monotonic() + self._worker.grace_s)
         else:
             self.kill()
@@ -141,7 +115,7 @@ class IsolatedProcess:
         connection, other_end = socket.socketpair()
         opened.enter_context(connection)
         with other_end:
-            self._process = process = self._spawn(terms, other_end)
+            self._process = process = spawn(terms, other_end)
         opened.callback(self._kill_and_wait)
         opened.callback(self._running_steps.remove, self._running_steps.add("", "", "", 0, 0, None, process.pid))
         connection.settimeout(CHECK_S)
@@ -153,7 +127,7 @@ class IsolatedProcess:
             self._send_notices()
             if self._is_due_to_die() or (not messages and process.poll() is not None):
                 break
-        overdue = [step for step in self._steps.values() if time.monotonic() >= step.deadline]
+        overdue = self._steps.overdue()
         is_crash = not (overdue or self.must_die or time.monotonic() >= self._kill_at)
         self.must_die = True
         if self.job or not is_crash:
@@ -169,9 +143,6 @@ class IsolatedProcess:
         self._owner.note_gone(self)
         if job := self.job:
             self._report_death(job, overdue, is_crash)
-
-    def _spawn(self, terms: Fields, connection: socket.socket) -> ProcessHandle:
-        return spawn(terms, connection)
 
     def _kill_and_wait(self) -> None:
         if self._process.poll() is None:
@@ -190,50 +161,28 @@ class IsolatedProcess:
         if job and now >= self._kill_at:
             message = "killing the process of run %s, whose code is still running %g s after its invocation ended"
             log.warning(message, job.invocation.run_id, self._worker.grace_s, extra=log_fields(job.invocation.claim))
-        return self.must_die or now >= self._kill_at or any(now >= step.kill_at for step in self._steps.values())
+        return self.must_die or now >= self._kill_at or self._steps.must_kill()
 
     def _send_notices(self) -> None:
         if self.job and (notice := self.job.invocation.stop_notice):
             self._writer.write(encode(("stopping", *notice)))
-        for number, step in self._steps.items():
-            if step.kill_at == math.inf and (now := time.monotonic()) >= step.deadline:
-                self._steps[number] = step._replace(kill_at=now + RESPOND_S)
-                self._writer.write(encode(("overdue", number)))
+        for number in self._steps.take_new_overdue():
+            self._writer.write(encode(("overdue", number)))
 
     def _report_death(self, job: Job, overdue: list[RunningStep], is_crash: bool) -> None:
         with self._worker.group_commands():
-            for step in overdue:
-                self._report_timeout(job, step)
+            interrupted = self._steps.report_death(job.invocation, overdue)
             if is_crash and not job.is_ended():
                 claim = job.invocation.claim
                 message = "the process of run %s of task %s %s, which counts as a worker crash"
                 cause = describe_exit(self._process.returncode)
                 log.error(message, claim["run"], claim["task"], cause, extra=log_fields(claim))
-            interrupted = [step.running_entry() for step in self._steps.values() if step not in overdue]
             for run in job.runs:
                 end(run, "release", {"crashed": is_crash, "running": interrupted})
             release(job.runs)
 
-    def _report_timeout(self, job: Job, step: RunningStep) -> None:
-        run, info = job.invocation, step.info
-
-        def recorded(result: Fields) -> None:
-            if (state := result.get("step", {}).get("state", "completed")) != "completed":
-                problem = timeout_error(info.name, step.timeout_ms or 0)
-                self._worker.reports.report_failure(run.claim, info, problem, state == "failed")
-
-        with run.lock:
-            if not run.is_ended:
-                fields = {"name": info.name, "key": info.key, **step.timeout_fields}
-                run.send_command("fail_step", fields, recorded)
-
     def _finish_job(self, job: Job) -> None:
-        if self._steps:
-            with job.invocation.lock:
-                job.invocation.note_unsaved([step.running_entry() for step in self._steps.values()])
-        for step in self._steps.values():
-            self._running_steps.remove(step.entry)
-        self._steps.clear()
+        self._steps.clear(job.invocation)
         self._event_sources.clear()
         self._watch_at = self._expire_at = self._kill_at = math.inf
         self.job = None
@@ -333,26 +282,17 @@ class IsolatedProcess:
             self._worker.lend_slot(self.job, is_lent)
 
     def _on_step_started(self, number: int, text: str) -> None:
-        if not self.job:
-            return
-        run = self.job.invocation
-        name, key, attempt, started_after, timeout_ms = json.loads(text)
-        entry = self._running_steps.add(run.lease, name, key, attempt, started_after, timeout_ms, self._process.pid)
-        info = StepInfo(name, key, attempt, "")
-        self._steps[number] = RunningStep(info, entry, started_after, time.monotonic(), timeout_ms, {})
+        if self.job:
+            self._steps.note_start(self.job.invocation.lease, self._process.pid, number, text)
 
     def _on_step_terms(self, number: int, is_cleanup: bool, text: str) -> None:
-        if step := self._steps.get(number):
-            end = time.monotonic() + (step.timeout_ms or math.inf) / 1000
-            self._steps[number] = step._replace(is_cleanup=is_cleanup, deadline=end, timeout_fields=json.loads(text))
+        self._steps.note_terms(number, is_cleanup, text)
 
     def _on_kill_after(self, number: int, seconds: float) -> None:
-        if step := self._steps.get(number):
-            self._steps[number] = step._replace(kill_at=time.monotonic() + seconds)
+        self._steps.kill_after(number, seconds)
 
     def _on_step_ended(self, number: int) -> None:
-        if step := self._steps.pop(number, None):
-            self._running_steps.remove(step.entry)
+        self._steps.note_end(number)
 
     def _reply(self, numbers: list[int], result: Fields) -> None:
         self._writer.write(encode(("result", numbers, result)))

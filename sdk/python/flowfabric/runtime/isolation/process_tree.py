@@ -38,13 +38,18 @@ def signal_group(group: int, number: int) -> None:
 def descendant_groups(pid: int) -> list[int]:
     """The process groups of the descendants of the members of the group `pid`."""
     processes = list_processes()
+    members = [member for member, (_, group) in processes.items() if group == pid]
+    return [processes[member][1] for member in with_descendants(members, processes)]
+
+
+def with_descendants(pids: list[int], processes: dict[int, tuple[int, int]]) -> list[int]:
     children: dict[int, list[int]] = {}
     for child, (parent, _) in processes.items():
         children.setdefault(parent, []).append(child)
-    found = [member for member, (_, group) in processes.items() if group == pid]
+    found = [*pids]
     for member in found:
         found += children.pop(member, ())
-    return [processes[member][1] for member in found]
+    return found
 
 
 def list_processes() -> dict[int, tuple[int, int]]:

@@ -6,7 +6,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 
 from ..._definition.isolation import ProcessOptions
 from ..._embedded.location import Place
@@ -25,7 +25,7 @@ MAX_SHARE_OF_TIMEOUT = 0.02  # that a run may spend waiting for a process to sta
 
 
 class Processes:
-    new_process: Callable[..., IsolatedProcess] = IsolatedProcess  # the Celery worker forks its processes
+    isolates_crashes = True
 
     def __init__(
         self,
@@ -131,7 +131,7 @@ class Processes:
             process.thread.join()
 
     def _start_process(self, run_id: str = "") -> IsolatedProcess:
-        process = self.new_process(self._worker, self, self._running_steps, self._terms)
+        process = IsolatedProcess(self._worker, self, self._running_steps, self._terms)
         process.thread.start()
         self._all = [*(other for other in self._all if other.thread.is_alive()), process]
         self._usable.add(process)

@@ -42,6 +42,8 @@ class Owner(Protocol):
 
 
 class Sender:
+    delay_s = 0.0  # before each request
+
     def __init__(self, link: Link, worker_id: str, owner: Owner) -> None:
         self._link = link
         self._head = f'{{"protocol":{PROTOCOL},"worker":{ENCODER.encode(worker_id)},"commands":['
@@ -117,6 +119,8 @@ class Sender:
         return None
 
     def _take(self) -> list[Command]:
+        if self.delay_s:
+            time.sleep(self.delay_s)
         with self._lock:
             while True:
                 retry_in_s = self._requeue_postponed()

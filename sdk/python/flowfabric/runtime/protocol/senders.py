@@ -34,6 +34,9 @@ class Senders:
         if min(half, len(leases)) >= MIN_SHARE:
             self._second_leases.update(leases[:half] if self._second.is_current_thread() else leases[half:])
 
+    def set_delay(self, seconds: float) -> None:
+        self._first.delay_s = self._second.delay_s = seconds
+
     def forget(self, leases: Iterable[str]) -> None:
         self._second_leases.difference_update(leases)
 

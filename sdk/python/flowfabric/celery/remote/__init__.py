@@ -1,0 +1,1 @@
+"""Remote commands and events, which travel as short-lived runs."""
