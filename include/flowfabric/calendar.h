@@ -194,8 +194,8 @@ FF_OPERATION(get_schedule, .summary = "Returns a schedule and its skipped occurr
              .class = "read", .scopes = "read", .required = "name", .route = "schedule");
 
 /*
- * Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. With `task`
- * or `omit`, a page can be short although more follow.
+ * Lists schedules, sorted by name. `limit` is the page size: 0 = 100, and values above 1,000 act as 1,000. With a
+ * filter, a page can be short although more follow.
  */
 struct ff_list_schedules_args {
   uint32_t size;
@@ -204,12 +204,17 @@ struct ff_list_schedules_args {
   uint32_t limit;
   struct ff_str task; /* only the schedules of this task */
   struct ff_str omit; /* `dynamic` leaves out dynamic schedules */
+  struct ff_str contains; /* a part of the schedule's name or task */
+  struct ff_str only;     /* `failing`: its last run failed or timed out, or it is orphaned */
+  bool with_last_runs FF_OMIT_EMPTY;
 };
 struct ff_list_schedules_result {
   struct ff_memory *memory;
   struct ff_schedules schedules;
   struct ff_str next_cursor; /* absent on the last page */
   struct ff_strs orphaned;   /* the schedules on this page whose task no running worker defines (task.h) */
+  /* with_last_runs: for each schedule, the status of the run `execution_id`, or an empty string if there is none */
+  struct ff_strs last_statuses FF_OMIT_EMPTY;
 };
 FF_OPERATION(list_schedules, .summary = "Lists schedules, ordered by name", .class = "read",
              .scopes = "read", .route = "all");

@@ -122,6 +122,7 @@ struct ff_read_flow_graph_result {
   struct ff_drawn_members members;
   struct ff_drawn_edges edges;
   bool more;
+  struct ff_strs statuses; /* a word of enum ff_run_status for each member; empty if the member was purged */
 };
 FF_OPERATION(read_flow_graph, .summary = "Returns the runs, levels and dependencies of a flow",
              .class = "read", .scopes = "read", .required = "flow_id", .outcomes = "ok",

@@ -120,7 +120,8 @@ FF_OPERATION(edit_limit, .summary = "Changes or removes some bounds of a named l
 
 /*
  * Lists limits, sorted by name. `limit` is the page size (0 = 100, at most 1,000). To fetch the next page, pass the
- * previous page's next_cursor as `cursor`.
+ * previous page's next_cursor as `cursor`. A call examines up to 10,000 limits, so a filtered page can be short or
+ * empty although more follow.
  *
  * Errors: invalid_input.
  */
@@ -128,11 +129,17 @@ struct ff_list_limits_args {
   uint32_t size;
   struct ff_str cursor;
   uint32_t limit;
+  struct ff_str only;     /* `waiting` for limits that hold runs, or `defined` for those with own bounds */
+  struct ff_str contains; /* a part of the name, or the whole value behind a hashed key */
+  struct ff_str name;     /* only this limit and its `name:*` */
 };
 struct ff_list_limits_result {
   struct ff_memory *memory;
   struct ff_limits limits;
   struct ff_str next_cursor; /* absent = the last page */
+  /* Empty, or one for each limit. If limit_by has hashed a key, its label has the original value instead, provided that
+   * a waiting or running run has it in an input that is neither encrypted nor secret. Other labels are empty. */
+  struct ff_strs labels FF_OMIT_EMPTY;
 };
 FF_OPERATION(list_limits, .summary = "Lists named limits and their current usage", .class = "read",
              .scopes = "read", .route = "all");

@@ -30,11 +30,14 @@ struct ff_run_groups {
 /*
  * Counts the runs that match a filter, in up to 1,000 groups, largest first. The call examines the newest 1,000
  * candidates and then up to `filter.limit` runs of each status (0 = 500, at most 1,000). A rare status is therefore
- * counted exactly, however many runs have other statuses. The filter's cursor and order are ignored.
+ * counted exactly, however many runs have other statuses. The filter's order is ignored.
  *
- * A larger backlog of queued, throttled or paused runs comes from a count that all callers share, which can be some
- * seconds old. The call may wait up to 3 seconds for it, and `children` is then an estimate. This needs an unlimited
- * caller, a `filter.limit` of 0 or at least 100, and no filters other than status, state, task, queue and limit.
+ * A larger number of unfinished runs comes from a count that all callers share, which can be some seconds old. The
+ * call may wait up to 3 seconds for it, and `children` is then an estimate. This needs an unlimited caller, a
+ * `filter.limit` of 0 or at least 100, and no filters other than status, state, task, queue and limit.
+ *
+ * Failures can be counted in pages. Select the status failed or timed_out with `ended_from`, pass each `next_cursor`
+ * as the filter's cursor, and add up the groups.
  *
  * Errors: invalid_input.
  */
@@ -46,6 +49,7 @@ struct ff_count_runs_result {
   struct ff_memory *memory;
   struct ff_run_groups groups;
   struct ff_strs more; /* the statuses that may have more runs than were counted */
+  struct ff_str next_cursor; /* if set, `more` refers to the following pages */
 };
 FF_OPERATION(count_runs, .summary = "Counts runs by status, task, queue and error type",
              .class = "read", .scopes = "read", .route = "all");

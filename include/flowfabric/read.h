@@ -303,16 +303,22 @@ struct ff_query_executions_args {
   /* Up to 20 runs whose ID starts with this text. It needs at least 4 digits of the UUID after the partition,
    * or 8 without one. */
   struct ff_str id_prefix;
-  /* The runs with this key, followed by those whose ID starts with it and those in search_hits, which takes up to 1,000
-   * IDs that the operation search returned. */
+  /* The runs with this key or ID prefix, followed by those that contain these words, as in the operation search. The
+   * last word can be incomplete. The pages cover every match. */
   struct ff_str search;
-  struct ff_strs search_hits;
+  struct ff_strs search_hits; /* the IDs of runs to examine instead of those that contain the words */
+  /* A worker_instance_id: the runs that this worker is running, and those whose lease it has lost. */
+  struct ff_str worker;
 };
 struct ff_query_executions_result {
   struct ff_memory *memory;
   struct ff_executions executions;
   struct ff_str next_cursor;
   struct ff_run_details_list details FF_OMIT_EMPTY; /* with_details: one for each execution, in the same order */
+  /* What `search` has covered: `keys` (only keys and IDs), `tags` (also tasks, queues, tags and errors) or `payloads`
+   * (also inputs and results). */
+  struct ff_str searched;
+  uint64_t search_behind_ms FF_OMIT_EMPTY; /* changes of this last period may not be found yet */
 };
 FF_OPERATION(query_executions, .summary = "Lists runs by queue, task, state, tag, flow and time",
              .class = "read", .scopes = "read", .credentials = "work", .route = "all");

@@ -246,6 +246,15 @@ struct ff_registered_tasks {
   const struct ff_registered_task *items;
   size_t count;
 };
+/* The queue of a task. */
+struct ff_task_queue {
+  uint8_t state FF_ENUM(lane_state);
+  uint32_t workers; /* live workers that define the task and serve this queue */
+};
+struct ff_task_queues {
+  const struct ff_task_queue *items;
+  size_t count;
+};
 /*
  * Lists the registered tasks, sorted by name. With `name`, returns only that task, or none. `limit` is the page size
  * (0 = 100, at most 1,000). To fetch the next page, pass the previous page's next_cursor as `cursor`.
@@ -261,6 +270,7 @@ struct ff_list_tasks_result {
   struct ff_memory *memory;
   struct ff_registered_tasks tasks;
   struct ff_str next_cursor; /* absent on the last page */
+  struct ff_task_queues queues; /* one for each task, in the same order */
 };
 FF_OPERATION(list_tasks, .summary = "Lists the registered tasks", .class = "read",
              .scopes = "read", .route = "home");

@@ -28,6 +28,7 @@ struct record_scan {
   const void *from;
   bool after, backwards;
   bool keys_only; /* see eligible_key.h */
+  bool may_skip_unfinished; /* see finished_scan.h */
   uint32_t limit;
   const void **records; /* out, in the arena */
   uint32_t count;       /* out */

@@ -6,6 +6,7 @@
  *   overview_read.c       store reads: runs that need attention, and the newest runs
  *   overview_lanes.c      lanes, with finished attempts and waiting times for each minute of the last hour
  *   overview_incidents.c  runs that need attention, by cause, and the backlog
+ *   overview_failures.c   the failures of the last hour, counted in pages
  *   overview_trends.c     the recent sizes of each backlog, and its time to drain
  */
 #ifndef SERVER_OVERVIEW_H
@@ -13,6 +14,7 @@
 
 #include "base/metrics.h"
 #include "flowfabric/operate.h"
+#include "op/tx/vec.h"
 #include "server/impl.h"
 
 /* ---- overview_lanes.c ---- */
@@ -57,6 +59,10 @@ struct overview_parts {
   struct buffer failed, approvals, full, schedules, newest; /* lists without brackets */
   uint32_t approvals_count;                                 /* `approvals` lists only the first */
   bool more_failed, more_approvals;                         /* the counts are incomplete */
+  bool more_budgets; /* some budgets or quotas were not examined */
+  VEC(struct ff_pair) labels; /* of the limits with hashed keys that hold runs */
+  struct arena labels_arena;
+  struct failure_counts *failures; /* NULL until they were read */
   struct skipped_schedule *skipped;
   size_t skipped_count;
   struct incident_sources *incidents; /* NULL until they were read */
@@ -73,11 +79,19 @@ bool parts_read(struct overview_parts *, int64_t now_ms, bool with_failed) MUST_
 /* Calls an operation and waits for it. On failure, the error is in the parts. */
 bool parts_call(struct overview_parts *, const char *op, const void *args, void *result) MUST_USE;
 
+/* ---- overview_failures.c ---- */
+
+/* Continues to count the failures since that time that aren't dismissed. */
+bool failures_read(struct overview_parts *, int64_t since_ms) MUST_USE;
+/* The groups stay valid until the next read. *more: there may be further causes. */
+struct ff_run_groups failures_of(const struct failure_counts *, uint8_t status, bool *more);
+void failures_free(struct failure_counts *);
+
 /* ---- overview_incidents.c ---- */
 
 bool incidents_read(struct overview_parts *, int64_t now_ms) MUST_USE;
 void incidents_fini(struct overview_parts *);
-/* Appends the fields `incidents` and `backlog`. */
+/* Appends the fields `incidents`, `backlog` and `partial`. */
 void incidents_write(const struct overview_parts *, bool ages, struct buffer *);
 bool incidents_queue_lacks_worker(const struct overview_parts *, struct ff_str queue);
 

@@ -9,9 +9,7 @@
 #include <stdlib.h>
 
 enum {
-  GROUPS_MAX = 100, /* of each cause */
   PAGE = 1000,
-  FAILED_COUNTED = 500,
   UNFINISHED_COUNTED = 250, /* loaded of each status */
   SPAN_MS = 3600000,
   REST_FACTOR = 50,  /* reading takes at most a fiftieth of the time, */
@@ -22,9 +20,9 @@ enum {
   "awaiting_children"
 
 struct incident_sources {
-  struct ff_count_runs_result failed, unfinished;
-  struct ff_list_tasks_result tasks;
-  struct ff_list_lanes_result lanes;
+  struct ff_count_runs_result unfinished;
+  struct arena arena;
+  VEC(struct ff_str) paused_tasks, paused_queues;
   struct ff_count_stuck_runs_result stuck;
   int64_t now_ms; /* by the store's clock */
 };
@@ -33,41 +31,64 @@ struct incident_sources {
 
 static void clear_sources(struct incident_sources *s) {
   if (!s) return;
-  ff_clear(&s->failed);
   ff_clear(&s->unfinished);
-  ff_clear(&s->tasks);
-  ff_clear(&s->lanes);
+  arena_fini(&s->arena);
   ff_clear(&s->stuck);
   free(s);
+}
+
+static bool read_paused_tasks(struct overview_parts *p, struct incident_sources *s) {
+  struct ff_list_tasks_args args = *FF_WITH(list_tasks, .limit = PAGE);
+  do {
+    struct ff_list_tasks_result page;
+    if (!parts_call(p, "list_tasks", &args, &page)) return false;
+    for (size_t i = 0; i < page.tasks.count; i++) {
+      const struct ff_registered_task *task = &page.tasks.items[i];
+      if (task->paused_at)
+        VEC_PUSH(&s->arena, s->paused_tasks, arena_text(&s->arena, task->current.name));
+    }
+    args.cursor = arena_text(&s->arena, page.next_cursor);
+    ff_clear(&page);
+  } while (args.cursor.len);
+  return true;
+}
+
+static bool read_paused_queues(struct overview_parts *p, struct incident_sources *s) {
+  struct ff_list_lanes_args args = *FF_WITH(list_lanes, .limit = PAGE);
+  do {
+    struct ff_list_lanes_result page;
+    if (!parts_call(p, "list_lanes", &args, &page)) return false;
+    for (size_t i = 0; i < page.lanes.count; i++) {
+      const struct ff_lane *lane = &page.lanes.items[i];
+      if (lane->state == FF_lane_state_paused || lane->state == FF_lane_state_disabled)
+        VEC_PUSH(&s->arena, s->paused_queues, arena_text(&s->arena, lane->lane_id));
+    }
+    args.cursor = arena_text(&s->arena, page.next_cursor);
+    ff_clear(&page);
+  } while (args.cursor.len);
+  return true;
 }
 
 static bool read_sources(struct overview_parts *p, struct incident_sources *s) {
   struct ff_server_time_ms_args time = FF_ARGS(server_time_ms);
   struct ff_server_time_ms_result now;
-  struct ff_count_runs_args failed = FF_ARGS(count_runs), unfinished = FF_ARGS(count_runs);
-  struct ff_list_tasks_args tasks = FF_ARGS(list_tasks);
-  struct ff_list_lanes_args lanes = FF_ARGS(list_lanes);
+  struct ff_count_runs_args unfinished = FF_ARGS(count_runs);
   struct ff_count_stuck_runs_args stuck = FF_ARGS(count_stuck_runs);
   if (!parts_call(p, "server_time_ms", &time, &now)) return false;
   s->now_ms = now.now_ms;
   ff_clear(&now);
-  failed.filter.status = TEXT_LIT("failed,timed_out,not_dismissed");
-  failed.filter.ended_from = s->now_ms > SPAN_MS ? s->now_ms - SPAN_MS : 1;
-  tasks.limit = lanes.limit = PAGE;
-  failed.filter.limit = FAILED_COUNTED;
   unfinished.filter.limit = UNFINISHED_COUNTED;
   unfinished.filter.status = TEXT_LIT(UNFINISHED);
-  return parts_call(p, "count_runs", &failed, &s->failed) &&
-         parts_call(p, "count_runs", &unfinished, &s->unfinished) &&
-         parts_call(p, "list_tasks", &tasks, &s->tasks) &&
-         parts_call(p, "list_lanes", &lanes, &s->lanes) &&
-         parts_call(p, "count_stuck_runs", &stuck, &s->stuck);
+  return failures_read(p, s->now_ms > SPAN_MS ? s->now_ms - SPAN_MS : 1) &&
+         parts_call(p, "count_runs", &unfinished, &s->unfinished) && read_paused_tasks(p, s) &&
+         read_paused_queues(p, s) && parts_call(p, "count_stuck_runs", &stuck, &s->stuck);
 }
 
 bool incidents_read(struct overview_parts *p, int64_t now_ms) {
   int64_t began_us = clock_monotonic_us();
   if (now_ms < p->incidents_at) return true;
   struct incident_sources *s = heap_zalloc(sizeof *s);
+  arena_init(&s->arena);
   bool fine = read_sources(p, s);
   clear_sources(fine ? p->incidents : s);
   if (!fine) return false;
@@ -80,6 +101,7 @@ bool incidents_read(struct overview_parts *p, int64_t now_ms) {
 
 void incidents_fini(struct overview_parts *p) {
   clear_sources(p->incidents);
+  failures_free(p->failures);
   trends_free(p->trends);
 }
 
@@ -117,18 +139,20 @@ static struct ff_run_group sum_of(struct ff_run_groups groups, uint8_t status,
   return sum;
 }
 
-static size_t merge(struct ff_run_groups groups, uint8_t status, unsigned by,
-                    struct ff_run_group out[GROUPS_MAX]) {
-  size_t count = 0;
-  for (size_t i = 0; i < groups.count && count < GROUPS_MAX; i++) {
+/* The caller frees the result. */
+static struct ff_run_group *merge(struct ff_run_groups groups, uint8_t status, unsigned by,
+                                  size_t *count) {
+  struct ff_run_group *out = heap_alloc((groups.count + 1) * sizeof *out);
+  *count = 0;
+  for (size_t i = 0; i < groups.count; i++) {
     const struct ff_run_group *g = &groups.items[i];
     size_t known = 0;
     if (g->status != status) continue;
-    while (known < count && !is_same(&out[known], g, by)) known++;
-    if (known == count) out[count++] = sum_of(groups, status, g, by);
+    while (known < *count && !is_same(&out[known], g, by)) known++;
+    if (known == *count) out[(*count)++] = sum_of(groups, status, g, by);
   }
-  qsort(out, count, sizeof *out, by_count);
-  return count;
+  qsort(out, *count, sizeof *out, by_count);
+  return out;
 }
 
 /* ---- incidents ---- */
@@ -152,16 +176,20 @@ static void begin_incident(struct buffer *out, struct ff_str cause, const struct
   write_flag(out, "more", g->more);
 }
 
-static void write_status(struct buffer *out, struct ff_run_groups groups, uint8_t status,
-                         unsigned by) {
-  struct ff_run_group merged[GROUPS_MAX];
-  size_t count = merge(groups, status, by, merged);
-  for (size_t i = 0; i < count; i++) {
-    if (by == BY_LIMIT && !merged[i].throttled_by.len)
+static void write_status(struct buffer *out, const struct overview_parts *p,
+                         struct ff_run_groups groups, uint8_t status, unsigned by) {
+  size_t count;
+  struct ff_run_group *merged = merge(groups, status, by, &count);
+  for (const struct ff_run_group *g = merged; g < merged + count; g++) {
+    if (by == BY_LIMIT && !g->throttled_by.len)
       continue; /* a budget or quota: see attention.full */
-    begin_incident(out, ff_text(ff_word(FF_WORD_run_status, status)), &merged[i], by);
+    begin_incident(out, ff_text(ff_word(FF_WORD_run_status, status)), g, by);
+    for (uint32_t i = 0; by == BY_LIMIT && i < p->labels.count; i++)
+      if (text_equal(p->labels.items[i].key, g->throttled_by))
+        write_text(out, "label", p->labels.items[i].value);
     buffer_append_char(out, '}');
   }
+  free(merged);
 }
 
 static void write_paused(struct buffer *out, const struct incident_sources *s, struct ff_str name,
@@ -248,8 +276,8 @@ static void write_backlog(struct buffer *out, struct ff_run_groups groups, unsig
 /* Unlike `lanes`, this counts a run that names no queue under its task's queue. */
 static void write_waits(const struct incident_sources *s, uint8_t status, const char *name,
                         struct buffer *out) {
-  struct ff_run_group queues[GROUPS_MAX];
-  size_t count = merge(s->unfinished.groups, status, BY_QUEUE, queues);
+  size_t count;
+  struct ff_run_group *queues = merge(s->unfinished.groups, status, BY_QUEUE, &count);
   write_open(out, name, '[');
   for (const struct ff_run_group *g = queues; g < queues + count; g++) {
     write_item(out);
@@ -260,6 +288,7 @@ static void write_waits(const struct incident_sources *s, uint8_t status, const 
     buffer_append_char(out, '}');
   }
   buffer_append_char(out, ']');
+  free(queues);
 }
 
 static void write_lower_bounds(struct ff_strs statuses, struct buffer *out) {
@@ -273,22 +302,45 @@ static void write_lower_bounds(struct ff_strs statuses, struct buffer *out) {
   buffer_append_char(out, ']');
 }
 
+static bool has_lower_bound(const struct incident_sources *s, const char *status) {
+  for (size_t i = 0; i < s->unfinished.more.count; i++)
+    if (text_equal_c(s->unfinished.more.items[i], status)) return true;
+  return false;
+}
+
+/* Names the parts in which an incident may be missing. */
+static void write_partial(const struct overview_parts *p, bool more_failures, struct buffer *out) {
+  const struct incident_sources *s = p->incidents;
+  const char *names[] = {
+      more_failures ? "failures" : NULL,
+      has_lower_bound(s, "retrying") || has_lower_bound(s, "throttled") ? "unfinished" : NULL,
+      s->stuck.more && !s->stuck.groups.count ? "stuck" : NULL, p->more_budgets ? "budgets" : NULL};
+  bool is_open = false;
+  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+    if (!names[i]) continue;
+    if (!is_open) write_open(out, "partial", '[');
+    is_open = true;
+    write_item(out);
+    json_write_text(out, ff_text(names[i]));
+  }
+  if (is_open) buffer_append_char(out, ']');
+}
+
 void incidents_write(const struct overview_parts *p, bool ages, struct buffer *out) {
   const struct incident_sources *s = p->incidents;
   if (!s) return;
   write_open(out, "incidents", '[');
-  write_status(out, s->failed.groups, FF_run_status_failed, BY_TASK | BY_ERROR);
-  write_status(out, s->failed.groups, FF_run_status_timed_out, BY_TASK | BY_ERROR);
-  write_status(out, s->unfinished.groups, FF_run_status_retrying, BY_TASK | BY_ERROR);
-  write_status(out, s->unfinished.groups, FF_run_status_throttled, BY_LIMIT);
-  for (size_t i = 0; i < s->tasks.tasks.count; i++)
-    if (s->tasks.tasks.items[i].paused_at)
-      write_paused(out, s, s->tasks.tasks.items[i].current.name, BY_TASK);
-  for (size_t i = 0; i < s->lanes.lanes.count; i++) {
-    const struct ff_lane *lane = &s->lanes.lanes.items[i];
-    if (lane->state == FF_lane_state_paused || lane->state == FF_lane_state_disabled)
-      write_paused(out, s, lane->lane_id, BY_QUEUE);
-  }
+  bool more_failures = false;
+  static const uint8_t failures[] = {FF_run_status_failed, FF_run_status_timed_out};
+  for (size_t i = 0; i < ARRAY_LEN(failures); i++)
+    write_status(out, p, failures_of(p->failures, failures[i], &more_failures), failures[i],
+                 BY_TASK | BY_ERROR);
+  write_status(out, p, s->unfinished.groups, FF_run_status_retrying, BY_TASK | BY_ERROR);
+  write_status(out, p, s->unfinished.groups, FF_run_status_throttled, BY_LIMIT);
+  for (uint32_t i = 0; i < s->paused_tasks.count; i++)
+    write_paused(out, s, s->paused_tasks.items[i], BY_TASK);
+  for (uint32_t i = 0; i < s->paused_queues.count; i++)
+    write_paused(out, s, s->paused_queues.items[i], BY_QUEUE);
   write_stuck(s, ages, out);
   trends_write_incidents(p->trends, out);
   write_old_snapshot(p, ages, out);
@@ -301,4 +353,5 @@ void incidents_write(const struct overview_parts *p, bool ages, struct buffer *o
   trends_write(p->trends, ages, out);
   write_lower_bounds(s->unfinished.more, out);
   buffer_append_char(out, '}');
+  write_partial(p, more_failures, out);
 }

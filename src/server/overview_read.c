@@ -21,7 +21,7 @@ enum {
   FAILED_PAGES = 20,   /* the newest by creation */
   RECENT_PAGES = 1,    /* the index of recent failures helps only if they fit in these */
   SUSPENDED_PAGES = 2, /* the oldest; some of them wait for approval */
-  DEFINED = 1000       /* workers, budgets, quotas, schedules, kinds that failed */
+  DEFINED = 1000       /* budgets, quotas, and kinds that failed */
 };
 #define RARELY_MS 5000
 #define PAGE_REST_MS 1000 /* each full page of failures delays their next read by this much */
@@ -304,48 +304,42 @@ static void put_budget(struct buffer *out, const struct ff_budget_entry *b) {
   }
 }
 
-/* The definition that applies to a limit. For `tenant:acme`, that may be `tenant:*`. */
-static const struct ff_limit *bounds_of(const struct ff_limits *all, const struct ff_limit *l) {
-  const char *colon = l->limit.ptr ? memchr(l->limit.ptr, ':', l->limit.len) : NULL;
-  if (l->defined || !colon) return l;
-  size_t name = (size_t)(colon - l->limit.ptr) + 1;
-  for (size_t i = 0; i < all->count; i++) {
-    struct ff_str other = all->items[i].limit;
-    if (other.len == name + 1 && other.ptr[name] == '*' && !memcmp(other.ptr, l->limit.ptr, name))
-      return &all->items[i];
-  }
-  return l;
-}
-
-static void put_limit(struct buffer *out, const struct ff_limit *l, const struct ff_limit *bounds) {
-  bool running = bounds->max_running && l->running >= bounds->max_running;
-  bool open = !running && bounds->max_open && l->open >= bounds->max_open;
-  put_full(out, "limit", l->limit,
-           running ? l->running
-           : open  ? l->open
-                   : 0,
-           running ? bounds->max_running
-           : open  ? bounds->max_open
-                   : 0);
+static void put_limit(struct buffer *out, const struct ff_limit *l, struct ff_str label) {
+  bool running = l->max_running && l->running >= l->max_running;
+  bool open = !running && l->max_open && l->open >= l->max_open;
+  if (running) put_full(out, "limit", l->limit, l->running, l->max_running);
+  else put_full(out, "limit", l->limit, open ? l->open : 0, open ? l->max_open : 0);
+  write_text(out, "label", label);
   write_text(out, "dimension", ff_text(running ? "running" : open ? "open" : "starts"));
-  write_text(out, "per", running || open ? (struct ff_str){NULL, 0} : bounds->per);
+  write_text(out, "per", running || open ? (struct ff_str){NULL, 0} : l->per);
   if (l->room_at) put_number(out, "room_at", (uint64_t)l->room_at);
   buffer_append_char(out, '}');
 }
 
-/* A full limit is reported only if it is blocking runs. At most LIMITS are listed. */
+/* A full limit is reported only if it is blocking runs. At most LIMITS are listed, and each has an incident. */
 static bool read_limits(struct overview_parts *p) {
-  struct ff_list_limits_args args = FF_ARGS(list_limits);
-  struct ff_list_limits_result page;
-  args.limit = DEFINED;
-  if (!call(p, "list_limits", &args, &page)) return false;
-  for (size_t i = 0, told = 0; i < page.limits.count && told < LIMITS; i++) {
-    const struct ff_limit *l = &page.limits.items[i], *bounds = bounds_of(&page.limits, l);
-    if (!l->waits || !bounds->defined || l->limit.ptr[l->limit.len - 1] == '*') continue;
-    put_limit(&p->full, l, bounds);
-    told++;
-  }
-  ff_clear(&page);
+  struct ff_list_limits_args args =
+      *FF_WITH(list_limits, .limit = PAGE, .only = TEXT_LIT("waiting"));
+  struct arena *arena = &p->labels_arena;
+  size_t listed = 0;
+  arena_reset(arena);
+  memset(&p->labels, 0, sizeof p->labels);
+  do {
+    struct ff_list_limits_result page;
+    if (!call(p, "list_limits", &args, &page)) return false;
+    for (size_t i = 0; i < page.limits.count; i++) {
+      const struct ff_limit *l = &page.limits.items[i];
+      struct ff_str label = i < page.labels.count ? page.labels.items[i] : (struct ff_str){0};
+      if (label.len) {
+        struct ff_pair entry = {arena_text(arena, l->limit), arena_text(arena, label)};
+        VEC_PUSH(arena, p->labels, entry);
+      }
+      if (l->defined && l->limit.ptr[l->limit.len - 1] != '*' && listed++ < LIMITS)
+        put_limit(&p->full, l, label);
+    }
+    args.cursor = arena_text(arena, page.next_cursor);
+    ff_clear(&page);
+  } while (args.cursor.len && listed < LIMITS);
   return true;
 }
 
@@ -371,6 +365,7 @@ static bool read_full(struct overview_parts *p) {
   buffer_clear(&p->full);
   for (size_t i = 0; i < budgets.budgets.count; i++)
     if (budgets.budgets.items[i].exhausted) put_budget(&p->full, &budgets.budgets.items[i]);
+  p->more_budgets = budgets.next_cursor.len > 0;
   ff_clear(&budgets);
   if (!call(p, "list_quota_policies", &quotas_args, &quotas)) return false;
   for (size_t i = 0, k = 0; i < quotas.quota_policies.count; i++) { /* both have the same order */
@@ -379,6 +374,7 @@ static bool read_full(struct overview_parts *p) {
     bool full = k < w->count && !strcmp(w->items[k].quota_policy_id.text, q->quota_policy_id.text);
     put_quota(&p->full, q, full ? w->items[k++].room_at : 0);
   }
+  p->more_budgets |= quotas.next_cursor.len > 0;
   ff_clear(&quotas);
   return read_limits(p);
 }
@@ -426,32 +422,46 @@ static void put_schedule(struct buffer *out, const struct ff_schedule *s,
   buffer_append_char(out, '}');
 }
 
-static bool read_schedules(struct overview_parts *p) {
-  struct ff_list_schedules_args args = FF_ARGS(list_schedules);
-  struct ff_list_schedules_result page;
-  size_t count = 0;
-  bool fine = true;
-  int64_t since_ms;
-  args.limit = DEFINED;
-  args.omit = TEXT_LIT("dynamic");
-  if (!read_span_start(p, &since_ms) || !call(p, "list_schedules", &args, &page)) return false;
-  struct skipped_schedule *all = heap_alloc((page.schedules.count + 1) * sizeof *all);
-  buffer_clear(&p->schedules);
-  for (size_t i = 0; fine && i < page.schedules.count; i++) {
-    const struct ff_schedule *s = &page.schedules.items[i];
+struct skip_list {
+  struct skipped_schedule *items;
+  size_t count;
+};
+
+static bool add_skips(struct overview_parts *p, struct ff_schedules page, int64_t since_ms,
+                      struct skip_list *all) {
+  all->items = heap_realloc(all->items, (all->count + page.count + 1) * sizeof *all->items);
+  for (const struct ff_schedule *s = page.items; s < page.items + page.count; s++) {
     uint64_t skips = s->missed_count + s->overlap_count + s->refused_count;
     uint64_t key = hash_mix64(hash_fnv1a64(s->namespace_.ptr, s->namespace_.len)) ^
                    hash_fnv1a64(s->name.ptr, s->name.len);
-    const struct skipped_schedule *known = known_skip(p, key, skips);
     if (!skips) continue;
-    all[count] = known ? *known : (struct skipped_schedule){.key = key, .count = skips};
-    if (!known) fine = read_latest_skip(p, s, &all[count]);
-    if (all[count].at >= since_ms) put_schedule(&p->schedules, s, &all[count]);
-    count++;
+    const struct skipped_schedule *known = known_skip(p, key, skips);
+    struct skipped_schedule *skip = &all->items[all->count++];
+    *skip = known ? *known : (struct skipped_schedule){.key = key, .count = skips};
+    if (!known && !read_latest_skip(p, s, skip)) return false;
+    if (skip->at >= since_ms) put_schedule(&p->schedules, s, skip);
   }
+  return true;
+}
+
+static bool read_schedules(struct overview_parts *p) {
+  struct ff_list_schedules_args args =
+      *FF_WITH(list_schedules, .limit = PAGE, .omit = TEXT_LIT("dynamic"));
+  struct ff_list_schedules_result page = {0};
+  struct skip_list all = {0};
+  int64_t since_ms;
+  bool fine;
+  if (!read_span_start(p, &since_ms)) return false;
+  buffer_clear(&p->schedules);
+  do {
+    struct ff_list_schedules_result before = page;
+    fine = call(p, "list_schedules", &args, &page) && add_skips(p, page.schedules, since_ms, &all);
+    args.cursor = page.next_cursor;
+    ff_clear(&before);
+  } while (fine && args.cursor.len);
   free(p->skipped);
-  p->skipped = all;
-  p->skipped_count = fine ? count : 0;
+  p->skipped = all.items;
+  p->skipped_count = fine ? all.count : 0;
   ff_clear(&page);
   return fine;
 }
@@ -472,6 +482,7 @@ static bool refresh_counts(struct overview_parts *p) {
 
 void parts_init(struct overview_parts *p, const struct backend *backend) {
   *p = (struct overview_parts){.backend = backend};
+  arena_init(&p->labels_arena);
 }
 
 void parts_fini(struct overview_parts *p) {
@@ -481,6 +492,7 @@ void parts_fini(struct overview_parts *p) {
   buffer_fini(&p->schedules);
   buffer_fini(&p->newest);
   incidents_fini(p);
+  arena_fini(&p->labels_arena);
   free(p->skipped);
 }
 

@@ -15,7 +15,9 @@ enum {
   RATE_MIN_MS = 15000,    /* but at least over this */
   CHANGE_MIN = 10,        /* runs; a smaller change is noise */
   GROWTH_STEP_MS = 60000, /* an incident needs growth in two consecutive steps */
-  INCIDENT_RUNS_MIN = 100
+  INCIDENT_RUNS_MIN = 100,
+  STALL_MS = 5000,
+  STALL_FACTOR = 3 /* times the usual gap between two starts */
 };
 
 struct backlog_sample {
@@ -23,7 +25,17 @@ struct backlog_sample {
   uint32_t unpaused, paused;
 };
 
+/* Whether runs are leaving the queue, as of the latest count. */
+struct queue_progress {
+  uint32_t queued, throttled, running;
+  int64_t oldest_at; /* of the queued runs */
+  int64_t moved_at;  /* when a run was last seen to leave */
+  int64_t idle_at;   /* since when runs have been queued and none has been running, or 0 */
+  int64_t gap_ms, usual_gap_ms; /* the time without progress so far, and the longest recent one */
+};
+
 struct queue_trend {
+  struct queue_progress progress;
   char *queue; /* NULL if the entry is free */
   bool is_lower_bound;
   uint32_t count;
@@ -83,6 +95,32 @@ static void track_queue(struct backlog_trends *all, const struct ff_run_group *g
   memcpy(smallest->queue, g->queue.ptr, g->queue.len);
 }
 
+static struct queue_progress count_progress(const char *queue, struct ff_run_groups groups) {
+  struct queue_progress p = {.oldest_at = INT64_MAX};
+  for (const struct ff_run_group *g = groups.items; g < groups.items + groups.count; g++) {
+    if (!text_equal_c(g->queue, queue)) continue;
+    if (g->status == FF_run_status_running) p.running += g->count;
+    if (g->status == FF_run_status_throttled) p.throttled += g->count;
+    if (g->status != FF_run_status_queued) continue;
+    p.queued += g->count;
+    if (g->oldest_at < p.oldest_at) p.oldest_at = g->oldest_at;
+  }
+  return p;
+}
+
+/* A gap ends at the last count without progress, so that the time in which nothing was counted adds nothing to it. */
+static void follow_progress(struct queue_trend *t, struct ff_run_groups groups, int64_t now) {
+  struct queue_progress before = t->progress, p = count_progress(t->queue, groups);
+  bool has_moved = !before.queued || p.queued < before.queued || p.oldest_at != before.oldest_at ||
+                   now < before.moved_at;
+  p.moved_at = has_moved ? now : before.moved_at;
+  p.gap_ms = now - p.moved_at;
+  p.usual_gap_ms = before.usual_gap_ms - (has_moved ? before.usual_gap_ms / 8 : 0);
+  if (has_moved && before.running && before.gap_ms > p.usual_gap_ms) p.usual_gap_ms = before.gap_ms;
+  if (p.queued && !p.running) p.idle_at = before.idle_at && !has_moved ? before.idle_at : now;
+  t->progress = p;
+}
+
 static void sample_queue(struct queue_trend *t, struct ff_run_groups groups, int64_t now) {
   struct backlog_sample sample = {.at = now};
   bool is_lower_bound = false;
@@ -92,6 +130,7 @@ static void sample_queue(struct queue_trend *t, struct ff_run_groups groups, int
     *(g->status == FF_run_status_paused ? &sample.paused : &sample.unpaused) += g->count;
     is_lower_bound |= g->more;
   }
+  follow_progress(t, groups, now);
   /* A lower bound says nothing about the trend, so the next count replaces it. */
   if (t->is_lower_bound) t->count--;
   add_sample(t, sample);
@@ -135,7 +174,7 @@ static const struct backlog_sample *sample_before(const struct queue_trend *t,
   return s;
 }
 
-static struct outlook estimate(const struct queue_trend *t) {
+static struct outlook extrapolate(const struct queue_trend *t) {
   const struct backlog_sample *now = current(t), *from = sample_before(t, now, RATE_MS);
   if (!now->unpaused) return (struct outlook){now->paused ? "paused" : "empty"};
   if (t->is_lower_bound || now->at - from->at < RATE_MIN_MS) return (struct outlook){"unknown"};
@@ -145,7 +184,24 @@ static struct outlook estimate(const struct queue_trend *t) {
   int64_t change = (int64_t)now->unpaused - from->unpaused, span_ms = now->at - from->at;
   if (llabs(change) < CHANGE_MIN) return (struct outlook){"steady"};
   return (struct outlook){change > 0 ? "growing" : "draining", change * 60000 / span_ms,
-                          change > 0 ? 0 : now->unpaused * span_ms / -change};
+                          change > 0 ? 0 : t->progress.queued * span_ms / -change};
+}
+
+/* The runs of a dead worker count as running until their leases expire, so an unusual gap is a stall too. */
+static bool is_stalled(const struct queue_trend *t, bool was_draining) {
+  const struct queue_progress *p = &t->progress;
+  if (t->is_lower_bound || p->gap_ms < STALL_MS) return false;
+  if (p->idle_at && current(t)->at - p->idle_at >= STALL_MS) return true;
+  return was_draining && p->gap_ms > STALL_FACTOR * p->usual_gap_ms;
+}
+
+/* The rate at which a limit has released runs says nothing about when it will release the next. */
+static struct outlook estimate(const struct queue_trend *t) {
+  struct outlook outlook = extrapolate(t);
+  const struct queue_progress *p = &t->progress;
+  if (is_stalled(t, outlook.per_minute < 0)) return (struct outlook){"stalled"};
+  if (p->throttled > p->queued && outlook.per_minute <= 0) return (struct outlook){"throttled"};
+  return outlook;
 }
 
 static bool keeps_growing(const struct queue_trend *t, const struct outlook *outlook) {
@@ -165,7 +221,7 @@ static bool keeps_growing(const struct queue_trend *t, const struct outlook *out
 void trends_write_incidents(const struct backlog_trends *all, struct buffer *out) {
   for (const struct queue_trend *t = all->items; t < all->items + QUEUES_MAX; t++) {
     if (!t->queue) continue;
-    struct outlook outlook = estimate(t);
+    struct outlook outlook = extrapolate(t);
     if (!keeps_growing(t, &outlook)) continue;
     write_item(out);
     buffer_append_char(out, '{');

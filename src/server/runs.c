@@ -2,7 +2,6 @@
  * /v1/runs. Each request is a short sequence of engine calls. wire/runs.def defines the parameters.
  *
  *   find   the run that the path or the `parent` filter names, unless that is a whole ID
- *   search for `q`, before a list or a count
  *   act    submit, signal, approve, cancel, replay
  *   wait   for the run to finish, if requested
  *   read   the run, its input and its result
@@ -20,12 +19,11 @@
 
 #include <stdlib.h>
 
-enum { SEARCH_HITS = 500, COUNTED_PER_STATUS = 250 };
+enum { COUNTED_PER_STATUS = 250 };
 enum stage {
   FINDING,
   FINDING_PARENT,
   CHECKING,
-  SEARCHING,
   SELECTING,
   ACTING,
   SIGNALING,
@@ -45,7 +43,6 @@ struct run_call {
   bool sees;            /* the caller may see more than id and state */
   bool is_early_answer; /* no open question matched the approval */
   uint8_t answer_outcome;
-  bool more_hits;            /* than the search returned */
   struct ff_str next_cursor; /* of the runs whose histories are being read */
   struct ff_read_reply_args reply;
   int64_t reply_deadline_ms; /* on the monotonic clock */
@@ -223,20 +220,6 @@ static void query_runs(struct connection *c) {
   else call(c, ACTING, "query_executions", filter);
 }
 
-/* The search index narrows its hits to a task, and to a single way of finishing. */
-static void search(struct connection *c) {
-  const struct ff_query_executions_args *filter = c->run->request.args;
-  struct ff_search_args args = FF_ARGS(search);
-  args.words = filter->search;
-  args.execution_kind = filter->execution_kind;
-  if (text_equal_c(filter->status, "failed") || text_equal_c(filter->status, "cancelled"))
-    args.public_state = filter->status;
-  args.match = TEXT_LIT("prefix");
-  args.limit = SEARCH_HITS;
-  if (args.words.len) call(c, SEARCHING, "search", &args);
-  else query_runs(c);
-}
-
 /* Calls the route's operation on this run. */
 static void call_route_op(struct connection *c) {
   struct run_call *run = c->run;
@@ -248,7 +231,7 @@ static void call_route_op(struct connection *c) {
   else if (route->name == RUN_history) read_run_history(c);
   else if (route->name == RUN_histories) call(c, SELECTING, route->op, run->request.args);
   else if (route->name == RUN_approve) answer_approval(c);
-  else if (route->name == RUN_list || route->name == RUN_counts) search(c);
+  else if (route->name == RUN_list || route->name == RUN_counts) query_runs(c);
   else if (route->name == RUN_signal) signal_run(c);
   else if (run->request.dry_run) preview_retry(c);
   else call(c, ACTING, route->op, run->request.args);
@@ -283,17 +266,6 @@ static void found(struct connection *c, const struct ff_resolve_run_result *r) {
   if (run->stage == FINDING_PARENT) filter->parent = id;
   else run->id = id;
   call_route_op(c);
-}
-
-static void searched(struct connection *c, const struct ff_search_result *r) {
-  struct run_call *run = c->run;
-  struct ff_query_executions_args *filter = run->request.args;
-  struct ff_str *ids = ARENA_ARRAY(&run->arena, struct ff_str, r->executions.count + 1);
-  for (size_t i = 0; i < r->executions.count; i++)
-    ids[i] = arena_text(&run->arena, ff_text(r->executions.items[i].execution_id.text));
-  filter->search_hits = (struct ff_strs){ids, r->executions.count};
-  run->more_hits = r->next_cursor.len > 0;
-  query_runs(c);
 }
 
 static void read_histories(struct connection *c, const struct ff_query_executions_result *r) {
@@ -409,7 +381,7 @@ static void acted(struct connection *c, const void *result) {
       break;
     case RUN_list: run_write_list(&run->body, result); break;
     case RUN_batch: run_write_batch(&run->body, &run->request, result); break;
-    case RUN_counts: run_write_counts(&run->body, result, run->more_hits); break;
+    case RUN_counts: run_write_counts(&run->body, result); break;
     case RUN_attempts: run_write_attempts(&run->body, result); break;
     case RUN_approvals: run_write_approvals(&run->body, result); break;
     default:
@@ -473,7 +445,6 @@ void runs_answered(struct connection *c, const struct exchange *x) {
     case FINDING:
     case FINDING_PARENT: found(c, result); break;
     case CHECKING: call_route_op(c); break;
-    case SEARCHING: searched(c, result); break;
     case SELECTING: read_histories(c, result); break;
     case ACTING: acted(c, result); break;
     case SIGNALING: signaled(c, result); break;
@@ -501,9 +472,6 @@ void runs_failed(struct connection *c, const struct ff_error *e) {
     end(c);
   } else if (gains_scope_for_waitpoint(c, e)) {
     answer_approval(c);
-  } else if (run->stage == SEARCHING &&
-             (e->rc == FF_VALIDATION || e->code == FF_CODE_unavailable)) {
-    query_runs(c); /* keys and ids are found without the search index */
   } else if (run->made || (was_submitted(run) && e->code == FF_CODE_execution_not_found)) {
     end_as_submitted(c);
   } else if (e->code == FF_CODE_execution_not_found) {

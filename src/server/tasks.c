@@ -79,7 +79,7 @@ static void answered_read(struct connection *c, const struct exchange *x) {
     failed(c, &e);
     return;
   }
-  if (variant_of(c) == GET_TASK) task_write(body, r->tasks.items);
+  if (variant_of(c) == GET_TASK) task_write(body, r, 0);
   else task_write_list(body, r);
   answer_begin(c, 200, buffer_text(body), "");
 }

@@ -32,11 +32,18 @@ enum statement {
   GET_POSITION,
   SET_POSITION,
   FIND_WORDS,
+  FIND_WORDS_FORWARD,
   FIND_ID,
+  FIND_ID_FORWARD,
   LIST,
   FIND_OLD,
   STATEMENTS
 };
+#define SELECT_BY_WORDS                                                                \
+  "SELECT docs.place, docs.id FROM words CROSS JOIN docs ON docs.place = words.rowid " \
+  "WHERE words MATCH ?1 AND "
+/* The plus signs after it keep SQLite from walking all documents by their place. */
+#define SELECT_BY_ID "SELECT place, id FROM docs WHERE id >= ?1 AND id < ?2 AND "
 static const char *const texts[STATEMENTS] = {
     [BEGIN] = "BEGIN IMMEDIATE",
     [COMMIT] = "COMMIT",
@@ -49,11 +56,10 @@ static const char *const texts[STATEMENTS] = {
     [KEEP] = "UPDATE docs SET purge_at = ?2 WHERE place = ?1",
     [GET_POSITION] = "SELECT value FROM position",
     [SET_POSITION] = "INSERT OR REPLACE INTO position(one, value) VALUES(1, ?1)",
-    [FIND_WORDS] = ("SELECT docs.place, docs.id FROM words"
-                    " CROSS JOIN docs ON docs.place = words.rowid"
-                    " WHERE words MATCH ?1 AND words.rowid < ?2"
-                    " ORDER BY words.rowid DESC LIMIT ?3"),
-    [FIND_ID] = "SELECT place, id FROM docs WHERE id >= ?1 AND id < ?2 ORDER BY id DESC LIMIT ?3",
+    [FIND_WORDS] = (SELECT_BY_WORDS "words.rowid < ?3 ORDER BY words.rowid DESC LIMIT ?4"),
+    [FIND_WORDS_FORWARD] = (SELECT_BY_WORDS "words.rowid > ?3 ORDER BY words.rowid LIMIT ?4"),
+    [FIND_ID] = (SELECT_BY_ID "+place < ?3 ORDER BY +place DESC LIMIT ?4"),
+    [FIND_ID_FORWARD] = (SELECT_BY_ID "+place > ?3 ORDER BY +place LIMIT ?4"),
     [LIST] = "SELECT place, id FROM docs WHERE place > ?1 ORDER BY place LIMIT ?2",
     [FIND_OLD] = ("SELECT place, id FROM docs WHERE purge_at > 0 AND purge_at <= ?1"
                   " ORDER BY purge_at LIMIT ?2")};
@@ -374,27 +380,28 @@ static void write_match(struct ff_str words, struct buffer *out) {
   }
 }
 
-enum ff_rc search_find(struct search_file *f, struct ff_str words, int64_t before, uint32_t limit,
-                       struct search_hit *hits, uint32_t *count, struct ff_error *e) {
-  sqlite3_stmt *s = f->statements[FIND_WORDS];
+int64_t search_time_of(int64_t place) { return place >> ID_BITS; }
+
+int64_t search_place_of(int64_t created_at) {
+  if (created_at >= search_time_of(INT64_MAX)) return INT64_MAX;
+  return created_at < 0 ? 0 : created_at << ID_BITS;
+}
+
+enum ff_rc search_find(struct search_file *f, const struct search_query *q, int64_t from,
+                       uint32_t limit, struct search_hit *hits, uint32_t *count,
+                       struct ff_error *e) {
+  sqlite3_stmt *s = f->statements[(q->id_prefix.len ? FIND_ID : FIND_WORDS) + q->oldest_first];
   struct buffer match;
   buffer_init(&match);
-  write_match(words, &match);
-  sqlite3_bind_text(s, 1, match.ptr, (int)match.len, SQLITE_STATIC);
-  sqlite3_bind_int64(s, 2, before);
-  sqlite3_bind_int64(s, 3, limit);
+  write_match(q->words, &match);
+  if (q->id_prefix.len) bind_prefix(s, q->id_prefix.ptr, q->id_prefix.len);
+  else sqlite3_bind_text(s, 1, match.ptr, (int)match.len, SQLITE_STATIC);
+  sqlite3_bind_int64(s, 3, from);
+  sqlite3_bind_int64(s, 4, limit);
   enum ff_rc rc = take_hits(f, s, hits, count, e);
   sqlite3_bind_null(s, 1);
   buffer_fini(&match);
   return rc;
-}
-
-enum ff_rc search_find_id(struct search_file *f, const uint8_t *bytes, size_t len, uint32_t limit,
-                          struct search_hit *hits, uint32_t *count, struct ff_error *e) {
-  sqlite3_stmt *s = f->statements[FIND_ID];
-  bind_prefix(s, bytes, len);
-  sqlite3_bind_int64(s, 3, limit);
-  return take_hits(f, s, hits, count, e);
 }
 
 enum ff_rc search_find_old(struct search_file *f, int64_t now, uint32_t limit,

@@ -56,13 +56,19 @@ struct search_hit {
   struct uuid id;
   uint16_t partition;
 };
-/* Finds up to `limit` documents before a position that contain all `words`. There must be at least
- * one word, normalized. */
-enum ff_rc search_find(struct search_file *, struct ff_str words, int64_t before, uint32_t limit,
-                       struct search_hit *, uint32_t *count, struct ff_error *) MUST_USE;
-/* Finds up to `limit` documents by ID prefix, in descending order. For time-based IDs, that is newest first. */
-enum ff_rc search_find_id(struct search_file *, const uint8_t *octets, size_t len, uint32_t limit,
-                          struct search_hit *, uint32_t *count, struct ff_error *) MUST_USE;
+/* The creation time of a document at this place, and the first place of a millisecond. */
+int64_t search_time_of(int64_t place);
+int64_t search_place_of(int64_t created_at);
+
+struct search_query {
+  struct ff_str words;       /* normalized; a document must have all of them */
+  struct ff_bytes id_prefix; /* instead of the words, unless it is empty */
+  bool oldest_first;
+};
+/* Finds up to `limit` documents that follow the place `from` in the query's order. */
+enum ff_rc search_find(struct search_file *, const struct search_query *, int64_t from,
+                       uint32_t limit, struct search_hit *, uint32_t *count, struct ff_error *)
+    MUST_USE;
 /* The next documents after a place, oldest first. */
 enum ff_rc search_list(struct search_file *, int64_t after, uint32_t limit, struct search_hit *,
                        uint32_t *count, struct ff_error *) MUST_USE;

@@ -56,6 +56,7 @@ void openapi_overview_schemas(struct wanted *w, struct buffer *out) {
                   ",\"approvals_count\":" COUNT ",\"more_approvals\":" YES ",\"more_failed\":" YES);
   buffer_append_c(out, ",\"full\":" LIST("\"kind\":" TEXT ",\"name\":" TEXT ",\"used\":" COUNT
                                          ",\"limit\":" COUNT ",\"dimension\":" TEXT
+                                         ",\"label\":" TEXT
                                          ",\"scope\":" TEXT ",\"per\":" TEXT ",\"room_at\":" COUNT)
                        ",\"schedules\":" LIST("\"name\":" TEXT ",\"namespace\":" TEXT
                                               ",\"reason\":" TEXT ",\"at\":" COUNT)
@@ -70,7 +71,8 @@ void openapi_overview_schemas(struct wanted *w, struct buffer *out) {
                            ",\"error_type\":" TEXT ",\"message\":" TEXT ",\"at\":" COUNT
                            ",\"children\":" YES ",\"count\":" COUNT ",\"more\":" YES
                            ",\"needs\":" TEXT ",\"run\":" TEXT ",\"oldest_ms\":" COUNT
-                           ",\"per_minute\":" COUNT)
+                           ",\"label\":" TEXT ",\"per_minute\":" COUNT)
+                       ",\"partial\":{\"type\":\"array\",\"items\":" TEXT "}"
                        ",\"backlog\":{\"type\":\"object\",\"properties\":{\"tasks\":"
                        LIST("\"task\":" TEXT "," BY_STATUS) ",\"queues\":"
                        LIST("\"queue\":" TEXT "," BY_STATUS) ",\"waits\":" WAITS

@@ -260,7 +260,8 @@ static void put_parts(struct buffer *out) {
            ",\"key\":" TEXT ",\"question\":" TEXT ",\"asked_at\":" COUNT ",\"due_at\":" COUNT
            "},\"required\":[\"name\",\"question\"]}"
            ",\"run_list\":{\"type\":\"object\",\"properties\":{\"runs\":" LIST_OF(REF("run"))
-           ",\"next\":" TEXT "},\"required\":[\"runs\"]}"
+           ",\"next\":" TEXT ",\"searched\":" TEXT ",\"search_behind_ms\":" COUNT
+           "},\"required\":[\"runs\"]}"
            ",\"run_rejection\":{\"type\":\"object\",\"properties\":{\"error\":" REF("error")
            "},\"required\":[\"error\"]}"
            ",\"run_batch\":{\"type\":\"object\",\"properties\":{\"runs\":"

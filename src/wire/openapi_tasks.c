@@ -16,6 +16,7 @@
 #define TASK                                                                                    \
   OBJECT(STRING("name") "," STRING("definition") "," STRING("app") "," STRING("queue")          \
          "," BOOLEAN("paused") "," BOOLEAN("queue_paused") "," BOOLEAN("orphaned")              \
+         "," STRING("queue_state") "," INTEGER("workers")                                       \
          "," INTEGER("retries") "," OF_TYPE("backoff", "object") "," INTEGER("timeout_ms")      \
          "," INTEGER("deadline_ms") "," STRING("share") "," OF_TYPE("budget", "object")         \
          "," INTEGER("retention_ms") ",\"batch\":" BATCH ",\"input_schema\":{}"                 \

@@ -140,12 +140,11 @@ void run_complete_schedule(const struct run_request *);
 void run_write_scheduled(struct buffer *, const struct ff_put_schedule_result *);
 void run_write_unscheduled(struct buffer *, const struct ff_delete_schedule_result *);
 
-/* runs_operate.c. The first two add fields, and the others write a whole object. all_partial: every count is a lower
- * bound. */
+/* runs_operate.c. The first two add fields, and the others write a whole object. */
 void run_write_cause(struct buffer *, const struct ff_run_details *);
 void run_write_context(struct buffer *, const struct ff_describe_run_result *);
 void run_write_why(struct buffer *, const struct ff_why_result *);
-void run_write_counts(struct buffer *, const struct ff_count_runs_result *, bool all_partial);
+void run_write_counts(struct buffer *, const struct ff_count_runs_result *);
 void run_write_warnings(struct buffer *, struct ff_run_warnings);
 void run_write_preview(struct buffer *, const struct ff_preview_retry_result *);
 void run_write_attempts(struct buffer *, const struct ff_list_step_attempts_result *);

@@ -25,7 +25,7 @@ static bool lists(struct ff_strs words, const char *word) {
   return false;
 }
 
-void run_write_counts(struct buffer *out, const struct ff_count_runs_result *r, bool all_partial) {
+void run_write_counts(struct buffer *out, const struct ff_count_runs_result *r) {
   uint32_t counts[FF_run_status_COUNT] = {0};
   for (size_t i = 0; i < r->groups.count; i++)
     if (r->groups.items[i].status < FF_run_status_COUNT)
@@ -36,7 +36,7 @@ void run_write_counts(struct buffer *out, const struct ff_count_runs_result *r, 
   buffer_append_c(out, "},\"more\":[");
   for (int status = 1; status < FF_run_status_COUNT; status++) {
     const char *word = ff_word(FF_WORD_run_status, status);
-    if (!lists(r->more, word) && !(all_partial && counts[status])) continue;
+    if (!lists(r->more, word)) continue;
     write_item(out);
     json_write_text(out, ff_text(word));
   }

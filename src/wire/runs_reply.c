@@ -222,6 +222,8 @@ void run_write_list(struct buffer *out, const struct ff_query_executions_result 
   }
   buffer_append_char(out, ']');
   run_write_cursor(out, r->next_cursor);
+  write_text(out, "searched", r->searched);
+  write_number(out, "search_behind_ms", r->search_behind_ms);
   buffer_append_char(out, '}');
 }
 

@@ -43,7 +43,8 @@ static void write_lists(struct buffer *out, const struct ff_registered_task *tas
   buffer_append_char(out, ']');
 }
 
-void task_write(struct buffer *out, const struct ff_registered_task *task) {
+void task_write(struct buffer *out, const struct ff_list_tasks_result *page, size_t index) {
+  const struct ff_registered_task *task = &page->tasks.items[index];
   const struct ff_task_definition *d = &task->current;
   buffer_append_char(out, '{');
   write_text(out, "name", d->name);
@@ -52,6 +53,12 @@ void task_write(struct buffer *out, const struct ff_registered_task *task) {
   write_text(out, "queue", d->lane_id);
   write_bool(out, "paused", task->paused_at != 0);
   write_bool(out, "queue_paused", task->lane_paused);
+  if (index < page->queues.count) { /* an older server doesn't report them */
+    write_text(out, "queue_state",
+               ff_text(ff_word(FF_WORD_lane_state, page->queues.items[index].state)));
+    write_name(out, "workers");
+    buffer_append_u64(out, page->queues.items[index].workers);
+  }
   write_bool(out, "orphaned", task->orphaned);
   write_name(out, "retries");
   buffer_append_u64(out, d->retries);
@@ -79,7 +86,7 @@ void task_write_list(struct buffer *out, const struct ff_list_tasks_result *r) {
   buffer_append_c(out, "{\"tasks\":[");
   for (size_t i = 0; i < r->tasks.count; i++) {
     write_item(out);
-    task_write(out, &r->tasks.items[i]);
+    task_write(out, r, i);
   }
   buffer_append_char(out, ']');
   write_text(out, "next", r->next_cursor);

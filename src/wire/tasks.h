@@ -7,7 +7,7 @@
 #include "base/base.h"
 #include "flowfabric/task.h"
 
-void task_write(struct buffer *, const struct ff_registered_task *);
+void task_write(struct buffer *, const struct ff_list_tasks_result *, size_t index);
 void task_write_list(struct buffer *, const struct ff_list_tasks_result *);
 
 #endif

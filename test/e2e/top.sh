@@ -61,13 +61,16 @@ for _ in 1 2 3; do expect 0 --url "$flood" call create_executions "$(cat items)"
 for _ in 1 2 3; do expect 0 --url "$flood" submit k --lane mail; done
 expect 0 --url "$flood" call claim_task '{"lane_ids": ["mail"], "worker_id": "w", "worker_instance_id": "mailer", "lease_ttl_ms": 3600000}'
 shows_both_queues() {
-  expect 0 --url "$flood" --timeout 0s top --once "$@"
+  expect 0 --url "$flood" top --once "$@"
   grep -q '^flood  *2100  *0 ' out && grep -q '^mail  *2  *1 ' out
 }
 until_true 60 shows_both_queues || fail "a pipe during a flood: $(cat out)"
 until_true 60 shows_both_queues -o wide || fail "a terminal during a flood: $(cat out)"
-has out 'other statuses: counted only the oldest 1000'
+hasnt out 'only partly counted'
 grep -q '^mailer  *1 ' out || fail "the worker during a flood: $(cat out)"
+
+expect 0 --url "$flood" --namespace n top --once
+has out 'only partly counted: queued'
 
 # ---- what ends while it looks ----
 while "$FF" --url "$url" submit 0 --lane codes; do :; done >fed 2>&1 &

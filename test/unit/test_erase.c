@@ -71,7 +71,8 @@ static bool index_has_marker(struct search_follower *follower) {
   struct search_hit hit;
   uint32_t count = 0;
   for (bool more = true; more;) assert_int_equal(follower_step(follower, &more, NULL), FF_OK);
-  assert_int_equal(search_find(follower->file, TEXT_LIT(MARKER), INT64_MAX, 1, &hit, &count, NULL),
+  assert_int_equal(search_find(follower->file, &(struct search_query){TEXT_LIT(MARKER)}, INT64_MAX,
+                               1, &hit, &count, NULL),
                    FF_OK);
   return count > 0;
 }

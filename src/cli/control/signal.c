@@ -396,6 +396,8 @@ static int list_waitpoints(struct cli *cli, const char *id) {
       cli_list_item(&list, cli_described("list_pending_waitpoints", "entries"), &items[i]);
     cli_list_end(&list);
   }
+  if (found.next_cursor.len)
+    cli_partial(cli, false, "ff: note: showing only the first %u waitpoints", args.limit);
   ff_clear(&found);
   return CLI_OK;
 }

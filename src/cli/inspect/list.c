@@ -30,8 +30,8 @@ static const struct cli_option options[] = {
 
 struct listing {
   struct cli *cli;
-  const struct cli_selection *selection; /* NULL in a search */
-  bool lines;                            /* of a job file: each is named */
+  const struct cli_selection *selection;
+  bool lines; /* of a job file: each is named */
   int64_t count;
   int64_t first_deletion; /* when retention deletes the first of the failed runs; 0 = never */
   struct cli_table table;
@@ -129,7 +129,8 @@ static int list_executions(struct cli *cli, struct cli_selection *selection, int
                 oldest_first ? "--oldest-first " : "", cursor);
   else if (code == CLI_OK && next)
     cli_partial(cli, limit != CLI_LIMIT,
-                "ff: note: more runs match; use --all or --limit N, or continue with %s--cursor %s",
+                "ff: note: more runs match; use %s--limit N, or continue with %s--cursor %s",
+                cli->verb->options == options ? "--all or " : "",
                 oldest_first ? "--oldest-first " : "", cursor);
   free(next);
   if (code == CLI_OK && cli->format == CLI_TABLE && listing.first_deletion &&
@@ -211,40 +212,16 @@ const struct cli_verb cli_verb_list = {
 
 /* ---- search ---- */
 
-enum { SEARCH_STATE, SEARCH_KIND, SEARCH_LANE, SEARCH_LIMIT, SEARCH_CURSOR };
+enum { SEARCH_LIMIT = CLI_SELECT_KIND + 1, SEARCH_CURSOR };
 static const struct cli_option search_options[] = {
-    [SEARCH_STATE] = {"state", 's', "STATES", "filter by state (comma-separated)"},
-    [SEARCH_KIND] = {"task", 'k', "TASK", "filter by task"},
-    [SEARCH_LANE] = {"queue", 'l', "QUEUE", "filter by queue"},
-    [SEARCH_LIMIT] = {"limit", 'n', "N", "list at most N runs (default: 50)"},
+    [CLI_SELECT_STATE] = {"state", 's', "STATES", "filter by state (comma-separated)"},
+    [CLI_SELECT_KIND] = {"task", 'k', "TASK", "filter by task"},
+    [CLI_SELECT_LANE] = {"queue", 'l', "QUEUE", "filter by queue"},
+    [SEARCH_LIMIT] = {"limit", 'n', "N", "list at most N runs (default on a terminal: 50)"},
     [SEARCH_CURSOR] = {"cursor", 0, "CURSOR",
                        "continue from the cursor that the previous page printed"},
     {NULL, 0, NULL, NULL},
 };
-
-static int show_found(struct cli *cli, const struct ff_search_result *found) {
-  struct listing listing = {.cli = cli};
-  char behind[32], next[64];
-  if (cli->format == CLI_TABLE) cli_run_table_init(cli, &listing.table);
-  else cli_list_begin(&listing.list, cli);
-  for (size_t i = 0; i < found->executions.count; i++) {
-    const struct ff_execution *e = &found->executions.items[i];
-    struct ff_describe_run_result run = {0};
-    bool is_described = cli->format == CLI_TABLE &&
-                        cli_describe_run(cli, e->execution_id.text, false, &run,
-                                         &(struct ff_error){0}) == FF_OK;
-    add_run(&listing, e, is_described ? &run.details : NULL);
-    ff_clear(&run);
-  }
-  cli_end_rows(cli, CLI_OK, &listing.table, &listing.list, "matching runs");
-  if (found->next_cursor.len)
-    cli_partial(cli, false, "ff: note: more runs match; continue with --cursor %s",
-                cli_line(found->next_cursor, next, sizeof(next)));
-  if (found->behind_ms)
-    cli_note(cli, "ff: note: the search index is %s behind, so some runs may be missing",
-             cli_span_text((int64_t)found->behind_ms, behind));
-  return CLI_OK;
-}
 
 static char *join_words(const struct cli_args *args) {
   size_t size = 1, used = 0;
@@ -257,34 +234,26 @@ static char *join_words(const struct cli_args *args) {
 }
 
 static int run_search(struct cli *cli, int argc, char **argv) {
-  struct ff_search_args call = FF_ARGS(search);
-  struct ff_search_result found;
-  struct ff_error error = {0};
+  struct cli_selection selection = {.args = *FF_WITH(query_executions, .newest_first = true)};
   struct cli_args args;
-  int64_t limit = CLI_LIMIT;
+  int64_t limit = -1;
   int option, code = CLI_OK;
   cli_args_init(&args, cli, argc, argv);
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
-    if (option == SEARCH_STATE) call.public_state = ff_text(args.value);
-    else if (option == SEARCH_KIND) call.execution_kind = ff_text(args.value);
-    else if (option == SEARCH_LANE) call.lane_id = ff_text(args.value);
-    else if (option == SEARCH_CURSOR) call.cursor = ff_text(args.value);
-    else if (!cli_parse_number(args.value, 1, 1000, &limit))
-      code = cli_usage(cli, "--limit expects a number from 1 to 1000, got '%s'", args.value);
+    if (option == SEARCH_CURSOR) selection.args.cursor = ff_text(args.value);
+    else if (option != SEARCH_LIMIT) code = cli_select_option(cli, &selection, option, args.value);
+    else if (!cli_parse_number(args.value, 1, INT64_MAX, &limit))
+      code = cli_usage(cli, "--limit expects a positive number, got '%s'", args.value);
   }
   if (code != CLI_OK) return code;
   if (option != CLI_ARGS_END) return cli_args_stop(option);
-  if (!args.word_count) return cli_usage(cli, "search expects at least one word to search for");
-  code = cli_open(cli, CLI_READ);
-  if (code != CLI_OK) return code;
   char *words = join_words(&args);
-  call.words = ff_text(words);
-  call.limit = (uint32_t)limit;
-  enum ff_rc rc = ff_search(cli->engine, &call, &found, &error);
+  selection.args.search = ff_text(words);
+  code = *words ? cli_open(cli, CLI_READ)
+                : cli_usage(cli, "search expects at least one word to search for");
+  if (code == CLI_OK)
+    code = list_executions(cli, &selection, limit < 0 ? cli_default_limit(cli) : limit, false);
   free(words);
-  if (rc != FF_OK) return cli_fail(cli, &error);
-  code = show_found(cli, &found);
-  ff_clear(&found);
   return code;
 }
 
@@ -292,14 +261,16 @@ const struct cli_verb cli_verb_search = {
     .name = "search",
     .summary = "search runs by words in their task, key, tags and errors",
     .usage = "search WORD... [--state STATES] [--task TASK] [--queue QUEUE]",
-    .examples = "ff search refund 4711\n"
-                "ff search card declined --state failed",
-    .notes = "A run matches if it contains every WORD as a whole word. To search by ID, give\n"
-             "at least the first 8 hex digits of its UUID, or the last 16. To find the start\n"
-             "of a key, use `ff list --search`.\n"
-             "\n"
-             "Inputs and results are searched only if the server was started with --search\n"
-             "payloads.",
+    .examples =
+        "ff search refund 4711\n"
+        "ff search card declined --state failed",
+    .notes =
+        "A run matches if it contains every WORD. The last one can be incomplete. To\n"
+        "search by ID, give at least the first 8 hex digits of its UUID, or the last 16.\n"
+        "`ff list --search` selects the same runs, and has more filters.\n"
+        "\n"
+        "Inputs and results are searched only if the server was started with --search\n"
+        "payloads.",
     .options = search_options,
     .run = run_search,
     .watches = true,
@@ -307,36 +278,27 @@ const struct cli_verb cli_verb_search = {
 
 /* ---- lanes ---- */
 static int list_lanes(struct cli *cli) {
-  static const char *const headings[] = {"QUEUE", "STATE", "REGISTERED", "BY"};
-  struct ff_error error = {0};
-  struct ff_list_lanes_args call = FF_ARGS(list_lanes);
-  struct ff_list_lanes_result found;
-  struct cli_table table;
-  struct cli_list list;
-  call.limit = 10000;
-  if (ff_list_lanes(cli->engine, &call, &found, &error) != FF_OK) return cli_fail(cli, &error);
-  if (cli->format == CLI_TABLE && found.lanes.count && !found.next_cursor.len) {
-    int code = cli_show_queues(cli, found.lanes);
-    ff_clear(&found);
-    return code;
+  struct ff_list_lanes_args call = *FF_WITH(list_lanes, .limit = 10000);
+  struct cli_pager pager = {cli, "list_lanes", "lanes", &call};
+  struct ff_lane *lanes = NULL;
+  size_t count = 0;
+  if (cli->format != CLI_TABLE) {
+    cli_listing_begin(&pager, NULL, 0);
+    (void)cli_listing_next(&pager); /* prints every item */
+    return cli_listing_end(&pager, "queues");
   }
-  if (cli->format == CLI_TABLE) cli_table_init(&table, headings, CLI_COUNT(headings));
-  else cli_list_begin(&list, cli);
-  for (size_t i = 0; i < found.lanes.count; i++) {
-    const struct ff_lane *lane = &found.lanes.items[i];
-    char name[80], since[32], by[80];
-    const char *cells[] = {cli_line(lane->lane_id, name, sizeof(name)),
-                           ff_word(FF_WORD_lane_state, lane->state),
-                           cli_time_text(lane->registered_at_ms, since),
-                           cli_line(lane->registered_by, by, sizeof(by))};
-    if (cli->format == CLI_TABLE) cli_table_add(&table, cells);
-    else cli_list_item(&list, cli_described("list_lanes", "lanes"), lane);
+  struct arena names;
+  arena_init(&names);
+  for (const struct ff_lane *lane; (lane = cli_pager_next(&pager)); count++) {
+    if (count % call.limit == 0) lanes = cli_grow(lanes, (count + call.limit) * sizeof *lanes);
+    lanes[count] =
+        (struct ff_lane){.lane_id = arena_text(&names, lane->lane_id), .state = lane->state};
   }
-  cli_end_rows(cli, CLI_OK, &table, &list, "queues");
-  if (found.next_cursor.len)
-    cli_partial(cli, false, "ff: note: showing only the first 10,000 queues");
-  ff_clear(&found);
-  return CLI_OK;
+  int code = cli_pager_end(&pager);
+  if (code == CLI_OK) code = cli_show_queues(cli, (struct ff_lanes){lanes, count});
+  arena_fini(&names);
+  free(lanes);
+  return code;
 }
 
 /* The first submit would make it known: a lane can be paused before that. */
@@ -404,15 +366,16 @@ const struct cli_verb cli_verb_lanes = {
     .summary = "list queues, or pause, resume, drain or disable a queue",
     .usage = "queues [pause|resume|drain|disable QUEUE]",
     .examples = "ff queues\nff queues pause images",
-    .notes = "  pause     Workers claim no runs from the queue. You can still submit.\n"
-             "  drain     New runs are rejected. Workers finish the existing runs.\n"
-             "  disable   Workers claim no runs, and new runs are rejected.\n"
-             "  resume    The queue returns to normal.\n"
-             "\n"
-             "You can pause a queue before any run has been submitted to it.\n"
-             "\n"
-             "The table counts unfinished runs. WAITING are those that wait for a time, a\n"
-             "signal or children. A + marks a lower bound.",
+    .notes =
+        "  pause     Workers claim no runs from the queue. You can still submit.\n"
+        "  drain     New runs are rejected. Workers finish the existing runs.\n"
+        "  disable   Workers claim no runs, and new runs are rejected.\n"
+        "  resume    The queue returns to normal.\n"
+        "\n"
+        "You can pause a queue before any run has been submitted to it.\n"
+        "\n"
+        "The table counts unfinished runs. WAITING are those that wait for a time, a\n"
+        "signal or children. A + marks a lower bound.",
     .words = "pause resume drain disable",
     .run = run_lanes,
     .watches = true,

@@ -104,31 +104,32 @@ int cli_select_option(struct cli *cli, struct cli_selection *selection, int opti
   if (!*value)
     return cli_usage(cli, "--%s must not be empty", cli_option_name(&cli->verb->options[option]));
   switch (option) {
-  case CLI_SELECT_LANE: select_queue(&selection->args, value); return CLI_OK;
-  case CLI_SELECT_STATE:
-    selection->args.public_state = ff_text(value);
-    return check_states(cli, value);
-  case CLI_SELECT_KIND: selection->args.execution_kind = ff_text(value); return CLI_OK;
-  case CLI_SELECT_STATUS: return select_statuses(cli, selection, value);
-  case CLI_SELECT_PARENT: selection->args.parent = ff_text(value); return CLI_OK;
-  case CLI_SELECT_KEY: selection->args.idempotency_key = ff_text(value); return CLI_OK;
-  case CLI_SELECT_ERROR_TYPE: selection->args.error_type = ff_text(value); return CLI_OK;
-  case CLI_SELECT_THROTTLED_BY: selection->args.throttled_by = ff_text(value); return CLI_OK;
-  case CLI_SELECT_DISMISSED:
-    if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
-      return cli_usage(cli, "--dismissed expects yes or no, got '%s'", value);
-    selection->dismissed = *value == 'y' ? "dismissed" : "not_dismissed";
-    return CLI_OK;
-  case CLI_SELECT_SEARCH: selection->args.search = ff_text(value); return CLI_OK;
-  case CLI_SELECT_RUN: return select_run(cli, selection, value);
-  case CLI_SELECT_FLOW: selection->args.flow_id = ff_text(value); return CLI_OK;
-  case CLI_SELECT_OLDER:
-    return take_age(cli, "older", value, &selection->by_older, &selection->older_ms);
-  case CLI_SELECT_NEWER:
-    return take_age(cli, "newer", value, &selection->by_newer, &selection->newer_ms);
-  case CLI_SELECT_ENDED:
-    return take_age(cli, "ended", value, &selection->by_ended, &selection->ended_ms);
-  default: break;
+    case CLI_SELECT_LANE: select_queue(&selection->args, value); return CLI_OK;
+    case CLI_SELECT_STATE:
+      selection->args.public_state = ff_text(value);
+      return check_states(cli, value);
+    case CLI_SELECT_KIND: selection->args.execution_kind = ff_text(value); return CLI_OK;
+    case CLI_SELECT_STATUS: return select_statuses(cli, selection, value);
+    case CLI_SELECT_PARENT: selection->args.parent = ff_text(value); return CLI_OK;
+    case CLI_SELECT_KEY: selection->args.idempotency_key = ff_text(value); return CLI_OK;
+    case CLI_SELECT_ERROR_TYPE: selection->args.error_type = ff_text(value); return CLI_OK;
+    case CLI_SELECT_THROTTLED_BY: selection->args.throttled_by = ff_text(value); return CLI_OK;
+    case CLI_SELECT_WORKER: selection->args.worker = ff_text(value); return CLI_OK;
+    case CLI_SELECT_DISMISSED:
+      if (strcmp(value, "yes") != 0 && strcmp(value, "no") != 0)
+        return cli_usage(cli, "--dismissed expects yes or no, got '%s'", value);
+      selection->dismissed = *value == 'y' ? "dismissed" : "not_dismissed";
+      return CLI_OK;
+    case CLI_SELECT_SEARCH: selection->args.search = ff_text(value); return CLI_OK;
+    case CLI_SELECT_RUN: return select_run(cli, selection, value);
+    case CLI_SELECT_FLOW: selection->args.flow_id = ff_text(value); return CLI_OK;
+    case CLI_SELECT_OLDER:
+      return take_age(cli, "older", value, &selection->by_older, &selection->older_ms);
+    case CLI_SELECT_NEWER:
+      return take_age(cli, "newer", value, &selection->by_newer, &selection->newer_ms);
+    case CLI_SELECT_ENDED:
+      return take_age(cli, "ended", value, &selection->by_ended, &selection->ended_ms);
+    default: break;
   }
   const char *equals = strchr(value, '=');
   if (!equals || equals == value || (size_t)(equals - value) >= sizeof(selection->key))
@@ -176,9 +177,7 @@ static bool needs_details(const struct ff_query_executions_args *args) {
          args->error_type.ptr || args->throttled_by.ptr || args->search.ptr;
 }
 
-void cli_select_fini(struct cli_selection *selection) {
-  *selection = (struct cli_selection){0};
-}
+void cli_select_fini(struct cli_selection *selection) { *selection = (struct cli_selection){0}; }
 
 /* A walk under way. */
 struct walk {
@@ -189,11 +188,12 @@ struct walk {
   void *user;
   int64_t left;
   char *cursor;
-  int64_t note_at; /* monotonic ms, when people hear that it goes on */
-  int64_t until;   /* monotonic ms; INT64_MAX = to the end */
+  int64_t note_at;     /* monotonic ms, when people hear that it goes on */
+  int64_t until;       /* monotonic ms; INT64_MAX = to the end */
   int64_t until_found; /* the same while there is nothing to show */
-  bool stopped;    /* before its end, because of that */
+  bool stopped;        /* before its end, because of that */
   bool ignores_arrivals;
+  bool has_noted_search;
 };
 
 /* Not every filter has an index, nor have all together: then all executions are looked through. */
@@ -205,6 +205,20 @@ static void note_progress(struct walk *walk) {
   walk->note_at = now + NOTE_EACH_MS;
   cli_note(walk->cli, "ff: note: still scanning; reached runs created at %s",
            cli_time_text(strtoll(walk->cursor, NULL, 10), time));
+}
+
+static void note_partial_search(struct walk *walk, const struct ff_query_executions_result *page) {
+  bool only_keys = text_equal_c(page->searched, "keys");
+  if (walk->has_noted_search || !(only_keys || page->search_behind_ms)) return;
+  walk->has_noted_search = true;
+  if (only_keys)
+    cli_partial(walk->cli, false,
+                "ff: note: searched only keys and IDs, because FF_SEARCH is off or the text has "
+                "no letter or digit");
+  else
+    cli_partial(walk->cli, false,
+                "ff: note: the search index is %s behind, so some runs may be missing",
+                cli_span_text((int64_t)page->search_behind_ms, (char[32]){0}));
 }
 
 /* Leaves out the runs that are created from now on. After the clock was set back, or on a shard whose clock is
@@ -240,6 +254,7 @@ static int walk_pages(struct walk *walk) {
     walk->args->limit = walk->left < 1000 ? (uint32_t)walk->left : 1000;
     if (ff_query_executions(walk->cli->engine, walk->args, &page, &error) != FF_OK)
       return cli_fail(walk->cli, &error);
+    note_partial_search(walk, &page);
     if (page.executions.count) walk->until_found = walk->until;
     for (size_t i = 0; i < page.executions.count && more; i++, walk->left--) {
       *walk->details = i < page.details.count ? &page.details.items[i] : NULL;
@@ -290,6 +305,7 @@ static int walk_run(struct walk *walk, const char *run) {
   bool begun = !cursor.len;
   int code = CLI_OK;
   args.limit = 10000;
+  args.cursor = (struct ff_str){run, strlen(run) - 1}; /* just before the file's queues */
   if (ff_list_lanes(walk->cli->engine, &args, &found, &error) != FF_OK)
     return cli_fail(walk->cli, &error);
   for (size_t i = 0; i < found.lanes.count && code == CLI_OK && !walk->cursor; i++) {
@@ -327,76 +343,6 @@ static int bound_ages(struct cli *cli, struct cli_selection *selection) {
   return CLI_OK;
 }
 
-/* Keys and IDs are found even if the search index is off. */
-static struct ff_strs find_search_hits(struct cli *cli,
-                                       const struct ff_query_executions_args *query,
-                                       struct ff_str cursor, struct ff_search_result *found,
-                                       struct ff_error *error) {
-  struct ff_search_args args = FF_ARGS(search);
-  args.cursor = cursor;
-  args.words = query->search;
-  args.execution_kind = query->execution_kind;
-  args.match = ff_text("prefix");
-  args.limit = 1000;
-  if (!args.words.len || ff_search(cli->engine, &args, found, error) != FF_OK)
-    return (struct ff_strs){NULL, 0};
-  struct ff_str *ids = cli_alloc((found->executions.count + 1) * sizeof *ids);
-  for (size_t i = 0; i < found->executions.count; i++)
-    ids[i] = ff_text(found->executions.items[i].execution_id.text);
-  return (struct ff_strs){ids, found->executions.count};
-}
-
-/* The query adds the runs whose key or ID matches to every page of a search. They are selected with the first. */
-struct search_pages {
-  bool (*each)(void *user, const struct ff_execution *execution);
-  void *user;
-  struct ff_id *first_ids;
-  size_t first_count;
-  bool is_first;
-};
-
-static bool select_once(void *user, const struct ff_execution *execution) {
-  struct search_pages *pages = user;
-  if (pages->is_first) {
-    pages->first_ids =
-        cli_grow(pages->first_ids, (pages->first_count + 1) * sizeof *pages->first_ids);
-    pages->first_ids[pages->first_count++] = execution->execution_id;
-  }
-  for (size_t i = 0; !pages->is_first && i < pages->first_count; i++)
-    if (strcmp(pages->first_ids[i].text, execution->execution_id.text) == 0) return true;
-  return pages->each(pages->user, execution);
-}
-
-/* Walks the selection once, or once for each page of a search. */
-static int walk_selection(struct walk *walk, const struct cli_selection *selection) {
-  struct search_pages pages = {.each = walk->each, .user = walk->user, .is_first = true};
-  struct ff_search_result hits = {0};
-  int code = CLI_OK;
-  if (walk->args->search.len) {
-    walk->each = select_once;
-    walk->user = &pages;
-  }
-  do {
-    struct ff_search_result previous = hits;
-    struct ff_error error = {0};
-    hits = (struct ff_search_result){0};
-    walk->args->search_hits =
-        find_search_hits(walk->cli, walk->args, previous.next_cursor, &hits, &error);
-    ff_clear(&previous);
-    if (hits.next_cursor.len && !selection->is_for_change)
-      cli_partial(walk->cli, false, "ff: note: --search considers only its newest %zu matches",
-                  hits.executions.count);
-    if (error.rc != FF_OK && !pages.is_first) code = cli_fail(walk->cli, &error);
-    else code = selection->run[0] ? walk_run(walk, selection->run) : walk_pages(walk);
-    free((void *)(uintptr_t)walk->args->search_hits.items);
-    pages.is_first = false;
-  } while (code == CLI_OK && selection->is_for_change && hits.next_cursor.len && walk->left > 0);
-  ff_clear(&hits);
-  free(pages.first_ids);
-  walk->user = NULL;
-  return code;
-}
-
 int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
                bool (*each)(void *user, const struct ff_execution *execution), void *user,
                char **next) {
@@ -421,7 +367,8 @@ int cli_select(struct cli *cli, struct cli_selection *selection, int64_t limit,
     selection->args.status = buffer_text(&words);
   }
   selection->args.with_details |= needs_details(&selection->args) || selection->args.queue.len;
-  if (code == CLI_OK) code = walk_selection(&walk, selection);
+  if (code == CLI_OK)
+    code = selection->run[0] ? walk_run(&walk, selection->run) : walk_pages(&walk);
   selection->args.cursor = (struct ff_str){0};
   selection->args.status = statuses;
   buffer_fini(&words);

@@ -22,6 +22,7 @@ enum {
   CLI_SELECT_KEY,
   CLI_SELECT_ERROR_TYPE,
   CLI_SELECT_THROTTLED_BY,
+  CLI_SELECT_WORKER,
   CLI_SELECT_DISMISSED,
   CLI_SELECT_SEARCH,
   CLI_SELECT_TASK_QUEUE,
@@ -37,6 +38,7 @@ enum {
   [CLI_SELECT_KEY] = {"key", 0, "KEY", "filter by key"},                                       \
   [CLI_SELECT_ERROR_TYPE] = {"error-type", 0, "TYPE", "filter by the original error's type"},  \
   [CLI_SELECT_THROTTLED_BY] = {"throttled-by", 0, "LIMIT", "runs that this limit holds back"}, \
+  [CLI_SELECT_WORKER] = {"worker", 0, "INSTANCE", "runs that this worker runs or has lost"},   \
   [CLI_SELECT_DISMISSED] = {"dismissed", 0, "yes|no", "only dismissed runs, or all others"},   \
   [CLI_SELECT_SEARCH] = {"search", 0, "TEXT", "a key or ID, its start, or words to find"},     \
   [CLI_SELECT_RUN] = {"run", 'r', "FILE", "filter by the job file given to `ff run`"},         \
@@ -54,7 +56,7 @@ struct cli_selection {
   int64_t older_ms, newer_ms, ended_ms; /* judged by the store's clock, not ours */
   int64_t patience_ms;        /* then it stops where it is; 0 = it looks at all there is */
   bool stopped;               /* it did */
-  bool is_for_change;         /* selects every match of a search, and ends although new runs keep arriving */
+  bool is_for_change;         /* ends although new runs keep arriving */
   char run[80];               /* the lane of a job file; its lines' own lanes begin with it and ':' */
   char key[260];
   const char *dismissed; /* the word that --dismissed adds to args.status, or NULL */

@@ -72,9 +72,9 @@ bool cli_is_worked_on(struct cli *cli, struct ff_str lane) {
   struct ff_list_workers_result workers;
   struct ff_query_executions_args query = FF_ARGS(query_executions);
   struct ff_query_executions_result active;
-  bool found = false;
   list.limit = 1000;
   if (ff_list_workers(cli->engine, &list, &workers, NULL) != FF_OK) return true;
+  bool found = workers.cursor.len > 0; /* the others may serve it */
   for (size_t i = 0; i < workers.workers.count && !found; i++)
     found = has_lane(&workers.workers.items[i], lane);
   ff_clear(&workers);
@@ -82,7 +82,7 @@ bool cli_is_worked_on(struct cli *cli, struct ff_str lane) {
   query.public_state = ff_text("active");
   query.limit = 1;
   if (found || ff_query_executions(cli->engine, &query, &active, NULL) != FF_OK) return true;
-  found = active.executions.count > 0;
+  found = active.executions.count || active.next_cursor.len;
   ff_clear(&active);
   return found;
 }
@@ -306,8 +306,9 @@ const struct cli_verb cli_verb_wait = {
     .summary = "wait for runs to finish",
     .usage = "wait RUN... [--timeout DURATION]",
     .examples = "ff wait RUN --timeout 30s && echo completed",
-    .notes = "Exits with 0 if every run completed, 6 if a run finished in another state, 5\n"
-             "on timeout, and 3 if a run does not exist.",
+    .notes =
+        "Exits with 0 if every run completed, 6 if a run finished in another state, 5\n"
+        "on timeout, and 3 if a run does not exist.",
     .run = run_wait,
 };
 
@@ -339,11 +340,12 @@ const struct cli_verb cli_verb_result = {
     .summary = "print the result of a run",
     .usage = "result RUN [--out FILE] [--raw]",
     .examples = "ff result RUN > result.bin",
-    .notes = "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
-             "than colors are removed unless you pass --raw.\n"
-             "\n"
-             "-o json prints an object that has the result as base64, and also as a string\n"
-             "if it is text. Exits with 3 if the run has no result.",
+    .notes =
+        "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
+        "than colors are removed unless you pass --raw.\n"
+        "\n"
+        "-o json prints an object that has the result as base64, and also as a string\n"
+        "if it is text. Exits with 3 if the run has no result.",
     .options = result_options,
     .run = run_result,
 };

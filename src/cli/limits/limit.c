@@ -148,12 +148,17 @@ static const char *detail(const struct ff_limit *l, char line[400]) {
   return line;
 }
 
-static void add_row(struct cli_table *table, const struct ff_limit *l) {
-  char name[256], running[32], open[32], per[256], line[400];
+static void add_row(struct cli_table *table, const struct ff_limit *l, struct ff_str label) {
+  char name[256], value[800], running[32], open[32], per[256], line[400];
   const char *cells[] = {cli_line(l->limit, name, sizeof(name)),
                          format_usage(l->running, l->max_running, running),
                          format_usage(l->open, l->max_open, open),
                          cli_line(l->per, per, sizeof(per)), detail(l, line)};
+  if (label.len) { /* the name stays, because other commands need it */
+    snprintf(value, sizeof(value), TEXT_FMT "%s%s", TEXT_ARG(label), *cells[4] ? "; " : "",
+             cells[4]);
+    cells[4] = value;
+  }
   cli_table_add(table, cells);
 }
 
@@ -163,7 +168,11 @@ static int list(const struct cli_request *r) {
   struct cli_pager pager = {r->cli, "list_limits", "limits", &call};
   call.limit = 1000;
   cli_listing_begin(&pager, headings, CLI_COUNT(headings));
-  for (const struct ff_limit *item; (item = cli_listing_next(&pager));) add_row(&pager.table, item);
+  for (const struct ff_limit *item; (item = cli_listing_next(&pager));) {
+    const struct ff_list_limits_result *page = pager.page;
+    size_t at = (size_t)(item - page->limits.items);
+    add_row(&pager.table, item, at < page->labels.count ? page->labels.items[at] : ff_text(""));
+  }
   return cli_listing_end(&pager, "limits");
 }
 

@@ -7,8 +7,6 @@
 
 #include <stdlib.h>
 
-enum { SEARCH_HITS = 500 };
-
 /* ---- finding a run ---- */
 
 static enum ff_rc reject_missing_run(struct mcp_call *call) {
@@ -189,28 +187,6 @@ enum ff_rc mcp_list_tasks(struct mcp_call *call) {
   return FF_OK;
 }
 
-/* Adds what the search index finds to the filter, as GET /v1/runs does. */
-static enum ff_rc add_search_hits(struct mcp_call *call, struct ff_query_executions_args *filter) {
-  struct ff_search_args args = FF_ARGS(search);
-  struct ff_search_result found;
-  args.words = filter->search;
-  args.execution_kind = filter->execution_kind;
-  if (text_equal_c(filter->status, "failed") || text_equal_c(filter->status, "cancelled"))
-    args.public_state = filter->status;
-  args.match = TEXT_LIT("prefix");
-  args.limit = SEARCH_HITS;
-  enum ff_rc rc = ff_search(call->engine, &args, &found, &call->error);
-  /* Keys and IDs are found without the index. */
-  if (rc != FF_OK)
-    return rc == FF_VALIDATION || call->error.code == FF_CODE_unavailable ? FF_OK : rc;
-  struct ff_str *ids = ARENA_ARRAY(call->arena, struct ff_str, found.executions.count + 1);
-  for (size_t i = 0; i < found.executions.count; i++)
-    ids[i] = arena_text(call->arena, ff_text(found.executions.items[i].execution_id.text));
-  filter->search_hits = (struct ff_strs){ids, found.executions.count};
-  ff_clear(&found);
-  return FF_OK;
-}
-
 static struct ff_str first_line(struct ff_str text) {
   const char *end = text.len ? memchr(text.ptr, '\n', text.len) : NULL;
   return end ? text_of(text.ptr, (size_t)(end - text.ptr)) : text;
@@ -238,7 +214,6 @@ enum ff_rc mcp_search_runs(struct mcp_call *call) {
   filter.limit = call->page;
   if (run_parent_to_resolve(&filter).len)
     TRY(resolve_run(call, filter.parent, text_of(NULL, 0), &filter.parent));
-  if (filter.search.len) TRY(add_search_hits(call, &filter));
   TRY(ff_query_executions(call->engine, &filter, &page, &call->error));
   drop_stack_traces(&page, call->arena);
   buffer_init(&json);
@@ -312,7 +287,7 @@ enum ff_rc mcp_get_statistics(struct mcp_call *call) {
   ff_clear(&stats);
   TRY(ff_count_runs(call->engine, &count_args, &counts, &call->error));
   write_name(&call->data, "runs");
-  run_write_counts(&call->data, &counts, false);
+  run_write_counts(&call->data, &counts);
   ff_clear(&counts);
   return FF_OK;
 }

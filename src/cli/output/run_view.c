@@ -433,22 +433,27 @@ static void add_queue(struct cli_table *table, const struct ff_lane *lane,
   cli_table_add(table, cells);
 }
 
-int cli_show_queues(struct cli *cli, struct ff_lanes lanes) {
-  static const char *const headings[] = {"QUEUE",    "STATE",     "QUEUED", "RUNNING",
-                                         "RETRYING", "THROTTLED", "PAUSED", "WAITING"};
+enum ff_rc cli_count_unfinished(struct cli *cli, struct ff_count_runs_result *counted,
+                                struct ff_error *error) {
   struct ff_count_runs_args args = FF_ARGS(count_runs);
-  struct ff_count_runs_result counted;
-  struct ff_error error = {0};
-  struct cli_table table;
   args.filter.status = ff_text(
       "scheduled,queued,throttled,paused,running,sleeping,retrying,"
       "awaiting_signal,awaiting_approval,awaiting_children");
   args.filter.namespace_ = ff_text(cli->namespace_);
   args.filter.limit = 1000;
-  if (ff_count_runs(cli->engine, &args, &counted, &error) != FF_OK) return cli_fail(cli, &error);
+  return ff_count_runs(cli->engine, &args, counted, error);
+}
+
+int cli_show_queues(struct cli *cli, struct ff_lanes lanes) {
+  static const char *const headings[] = {"QUEUE",    "STATE",     "QUEUED", "RUNNING",
+                                         "RETRYING", "THROTTLED", "PAUSED", "WAITING"};
+  struct ff_count_runs_result counted;
+  struct ff_error error = {0};
+  struct cli_table table;
+  if (cli_count_unfinished(cli, &counted, &error) != FF_OK) return cli_fail(cli, &error);
   cli_table_init(&table, headings, CLI_COUNT(headings));
   for (size_t i = 0; i < lanes.count; i++) add_queue(&table, &lanes.items[i], &counted);
-  cli_table_print(&table, stdout);
+  cli_end_rows(cli, CLI_OK, &table, NULL, "queues");
   ff_clear(&counted);
   return CLI_OK;
 }

@@ -31,5 +31,7 @@ void cli_show_warnings(struct ff_run_warnings warnings);
 void cli_show_failure_handler(struct cli *cli, const struct ff_execution *run);
 /* On standard error, each with its run's ID. */
 void cli_print_warnings(struct ff_run_warnings warnings);
+/* The caller clears the result. */
+enum ff_rc cli_count_unfinished(struct cli *, struct ff_count_runs_result *, struct ff_error *);
 
 #endif

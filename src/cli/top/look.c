@@ -95,14 +95,20 @@ static void take_worker(struct top *top, const struct ff_worker *w) {
 
 static bool look_at_workers(struct top *top) {
   struct ff_list_workers_args args = FF_ARGS(list_workers);
-  struct ff_list_workers_result found;
+  struct ff_list_workers_result found = {0};
+  enum ff_rc rc;
   args.limit = PAGE;
-  if (top->cli->namespace_) args.namespace_ = ff_text(top->cli->namespace_);
-  if (ff_list_workers(top->cli->engine, &args, &found, &top->error) != FF_OK) return false;
+  args.namespace_ = ff_text(top->cli->namespace_);
   for (size_t i = 0; i < top->worker_count; i++) top->workers[i].heard_ms = 0;
-  for (size_t i = 0; i < found.workers.count; i++) take_worker(top, &found.workers.items[i]);
+  do {
+    struct ff_list_workers_result before = found;
+    rc = ff_list_workers(top->cli->engine, &args, &found, &top->error);
+    ff_clear(&before);
+    for (size_t i = 0; i < found.workers.count; i++) take_worker(top, &found.workers.items[i]);
+    args.after = found.cursor;
+  } while (rc == FF_OK && args.after.len);
   ff_clear(&found);
-  return true;
+  return rc == FF_OK;
 }
 
 /* ---- what has ended ---- */
@@ -117,7 +123,7 @@ static void take_end(struct top *top, const char *execution_id, size_t weight) {
   struct ff_describe_run_result found;
   if (cli_describe_run(top->cli, execution_id, false, &found, &(struct ff_error){0}) != FF_OK)
     return;
-  bool by_queue = true && found.details.queue.len;
+  bool by_queue = found.details.queue.len;
   if (found.outcome == FF_outcome_ok)
     top_lane(top, by_queue ? found.details.queue : found.execution.lane_id)->ended += weight;
   ff_clear(&found);
@@ -176,5 +182,4 @@ void top_fini(struct top *top) {
   free(top->lanes);
   free(top->workers);
   free(top->cursor);
-  free(top->sweep.cursor);
 }

@@ -3,7 +3,6 @@
  */
 #include "cli/args.h"
 #include "cli/output/out.h"
-#include "cli/output/status.h"
 #include "cli/output/style.h"
 #include "top.h"
 
@@ -11,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* AROUND: rows that are no lane, worker or failure. OLD_MS: older counts say so. */
-enum { AROUND = 12, OLD_MS = 3000 };
+/* AROUND: rows that are no lane, worker or failure. */
+enum { AROUND = 12 };
 
 /* They are what has changed since another look. */
 static bool has_rates(const struct top *top) { return top->span_ms > 0; }
@@ -22,8 +21,9 @@ static double rate_of(const struct top *top, size_t ended) {
 }
 
 static bool is_idle(const struct top_lane *lane) {
-  const struct top_counts *c = &lane->counts;
-  return c->waiting + c->running + c->delayed + c->blocked + lane->ended == 0;
+  size_t runs = lane->ended;
+  for (size_t i = 0; i < FF_run_status_COUNT; i++) runs += lane->counts[i];
+  return !runs;
 }
 
 /* Lanes where something happens first, else by name: a lane stays where it is while it is looked at. */
@@ -54,48 +54,48 @@ static void print_rest(size_t shown, size_t count, const char *what) {
   if (shown < count) printf("… and %zu more %s\n", count - shown, what);
 }
 
+static const char *format_count(const struct top *top, const size_t *counts, uint8_t status,
+                                char out[24]) {
+  snprintf(out, 24, "%zu%s", counts[status], top->is_lower_bound[status] ? "+" : "");
+  return out;
+}
+
 /* "2 retrying, 1 sleeping". The statuses that need attention come first, because a narrow terminal cuts the end. */
-static const char *list_waits(const struct top_counts *counts, char *out, size_t out_size) {
-  static const uint8_t order[] = {FF_run_status_retrying,          FF_run_status_awaiting_approval,
-                                  FF_run_status_throttled,         FF_run_status_paused,
-                                  FF_run_status_awaiting_signal,   TOP_DEPENDENCIES,
-                                  FF_run_status_awaiting_children, FF_run_status_sleeping,
-                                  FF_run_status_scheduled,         FF_run_status_none};
+static const char *list_waits(const struct top *top, const size_t *counts, char *out,
+                              size_t out_size) {
+  static const uint8_t order[] = {
+      FF_run_status_retrying, FF_run_status_awaiting_approval, FF_run_status_throttled,
+      FF_run_status_paused,   FF_run_status_awaiting_signal,   FF_run_status_awaiting_children,
+      FF_run_status_sleeping, FF_run_status_scheduled,         FF_run_status_none};
   out[0] = '\0';
   for (size_t i = 0; i < CLI_COUNT(order); i++) {
-    size_t count = counts->statuses[order[i]], used = strlen(out);
-    const char *word = order[i] == TOP_DEPENDENCIES ? CLI_AWAITING_DEPENDENCIES
-                       : order[i]                   ? ff_word(FF_WORD_run_status, order[i])
-                                                    : "other";
-    if (count) snprintf(out + used, out_size - used, "%s%zu %s", used ? ", " : "", count, word);
+    size_t used = strlen(out);
+    if (counts[order[i]])
+      snprintf(out + used, out_size - used, "%s%s %s", used ? ", " : "",
+               format_count(top, counts, order[i], (char[24]){0}),
+               order[i] ? ff_word(FF_WORD_run_status, order[i]) : "other");
   }
   return out;
 }
 
 static void add_lane(const struct top *top, const struct top_lane *lane, struct cli_table *table) {
-  const struct top_counts *c = &lane->counts;
-  const size_t counts[] = {true ? c->statuses[FF_run_status_queued] : c->waiting,
-                           c->running, c->delayed, c->blocked};
-  char numbers[CLI_COUNT(counts)][24], rate[24] = "", waits[400];
-  for (size_t k = 0; k < CLI_COUNT(counts); k++)
-    snprintf(numbers[k], sizeof numbers[k], "%zu", counts[k]);
+  char queued[24], running[24], rate[24] = "", waits[400];
   if (has_rates(top)) snprintf(rate, sizeof rate, "%.1f", rate_of(top, lane->ended));
-  const char *state = ff_word(FF_WORD_lane_state, lane->state);
-  const char *states[] = {lane->name, numbers[0], numbers[1], numbers[2], numbers[3], rate, state};
-  const char *statuses[] = {lane->name, numbers[0], numbers[1],
-                            rate,       state,      list_waits(c, waits, sizeof waits)};
-  cli_table_add(table, true ? statuses : states);
+  const char *cells[] = {lane->name,
+                         format_count(top, lane->counts, FF_run_status_queued, queued),
+                         format_count(top, lane->counts, FF_run_status_running, running),
+                         rate,
+                         ff_word(FF_WORD_lane_state, lane->state),
+                         list_waits(top, lane->counts, waits, sizeof waits)};
+  cli_table_add(table, cells);
 }
 
 static void show_lanes(const struct top *top, size_t most) {
-  static const char *const states[] = {"QUEUE",   "WAITING", "RUNNING", "DELAYED",
-                                       "BLOCKED", "DONE/S",  "STATE"};
-  static const char *const statuses[] = {"QUEUE",  "QUEUED", "RUNNING",
+  static const char *const headings[] = {"QUEUE",  "QUEUED", "RUNNING",
                                          "DONE/S", "STATE",  "WAITING"};
   struct cli_table table;
   size_t i = 0;
-  if (true) cli_table_init(&table, statuses, CLI_COUNT(statuses));
-  else cli_table_init(&table, states, CLI_COUNT(states));
+  cli_table_init(&table, headings, CLI_COUNT(headings));
   for (; i < top->lane_count && i < most; i++) add_lane(top, &top->lanes[i], &table);
   cli_table_print(&table, stdout);
   print_rest(i, top->lane_count, "queues");
@@ -141,32 +141,32 @@ static void show_failures(const struct top *top, size_t most) {
 
 static size_t least(size_t a, size_t b) { return a < b ? a : b; }
 
-static void show_heading(const struct top *top, bool once) {
-  char url[4200], at[32], span[32];
-  struct top_counts all = {0};
-  size_t ended = 0;
-  int64_t age = cli_monotonic_ms() - top->counted_at;
+static void show_lower_bounds(const struct top *top) {
+  const char *separator = "only partly counted: ";
+  for (int status = 1; status < FF_run_status_COUNT; status++) {
+    if (!top->is_lower_bound[status]) continue;
+    printf("%s%s", separator, ff_word(FF_WORD_run_status, status));
+    separator = ", ";
+  }
+  putchar('\n');
+}
+
+static void show_heading(const struct top *top) {
+  char url[4200], at[32], queued[24], running[24], paused[24];
+  size_t all[FF_run_status_COUNT] = {0}, ended = 0;
   for (size_t i = 0; i < top->lane_count; i++) {
-    all.waiting += top->lanes[i].counts.waiting;
-    for (size_t k = 0; k < TOP_STATUSES; k++) all.statuses[k] += top->lanes[i].counts.statuses[k];
-    all.running += top->lanes[i].counts.running;
+    for (size_t k = 0; k < FF_run_status_COUNT; k++) all[k] += top->lanes[i].counts[k];
     ended += top->lanes[i].ended;
   }
-  printf("%s  %s  %zu %s, %zu running", cli_time_text(top->at, at),
+  printf("%s  %s  %s queued, %s running", cli_time_text(top->at, at),
          cli_url_shown(top->cli, url, sizeof url),
-         true ? all.statuses[FF_run_status_queued] : all.waiting,
-         true ? "queued" : "waiting", all.running);
-  if (true && all.statuses[FF_run_status_paused])
-    printf(", %zu paused", all.statuses[FF_run_status_paused]);
+         format_count(top, all, FF_run_status_queued, queued),
+         format_count(top, all, FF_run_status_running, running));
+  if (all[FF_run_status_paused])
+    printf(", %s paused", format_count(top, all, FF_run_status_paused, paused));
   if (has_rates(top)) printf(", %.1f done/s", rate_of(top, ended));
   putchar('\n');
-  const char *subject = top->has_indexed_counts ? "other statuses: " : "";
-  if (!top->counted_at && once)
-    printf("%scounted only the oldest %zu unfinished runs; use --timeout 10s to count more\n",
-           subject, top->sweep.seen);
-  else if (!top->counted_at)
-    printf("%sstill counting: showing the oldest %zu unfinished runs\n", subject, top->sweep.seen);
-  else if (age > OLD_MS) printf("%scounted %s ago\n", subject, cli_span_text(age, span));
+  if (top->has_lower_bounds) show_lower_bounds(top);
   putchar('\n');
 }
 
@@ -176,7 +176,7 @@ void top_show(struct top *top, size_t rows) {
   size_t workers = least(live, rows ? 3 + rows / 8 : SIZE_MAX);
   size_t failures = least(top->failures.count, rows ? 3 + rows / 8 : SIZE_MAX);
   size_t taken = AROUND + workers + failures;
-  show_heading(top, !rows);
+  show_heading(top);
   show_lanes(top, !rows ? SIZE_MAX : rows > taken + 3 ? rows - taken : 3);
   putchar('\n');
   show_workers(top, live, workers);
@@ -195,12 +195,19 @@ void top_show_json(struct top *top) {
   printf("{\"at\":%" PRId64 ",\"lanes\":[", top->at);
   for (size_t i = 0; i < top->lane_count; i++) {
     const struct top_lane *lane = &top->lanes[i];
+    const size_t *c = lane->counts;
+    size_t waiting = c[FF_run_status_queued] + c[FF_run_status_paused];
+    size_t delayed = c[FF_run_status_scheduled] + c[FF_run_status_sleeping] +
+                     c[FF_run_status_retrying] + c[FF_run_status_throttled];
+    size_t blocked = c[FF_run_status_awaiting_signal] + c[FF_run_status_awaiting_approval] +
+                     c[FF_run_status_awaiting_children];
     fputs(i ? ",{" : "{", stdout);
     text_member("lane_id", lane->name);
-    printf(",\"state\":\"%s\",\"waiting\":%zu,\"running\":%zu,\"delayed\":%zu,\"blocked\":%zu,"
-           "\"done_per_s\":%.2f}",
-           ff_word(FF_WORD_lane_state, lane->state), lane->counts.waiting, lane->counts.running,
-           lane->counts.delayed, lane->counts.blocked, rate_of(top, lane->ended));
+    printf(
+        ",\"state\":\"%s\",\"waiting\":%zu,\"running\":%zu,\"delayed\":%zu,\"blocked\":%zu,"
+        "\"done_per_s\":%.2f}",
+        ff_word(FF_WORD_lane_state, lane->state), waiting, c[FF_run_status_running], delayed,
+        blocked, rate_of(top, lane->ended));
   }
   fputs("],\"workers\":[", stdout);
   for (size_t i = 0; i < live; i++) {
@@ -221,5 +228,5 @@ void top_show_json(struct top *top) {
     text_member("failure_reason", f->reason);
     putchar('}');
   }
-  printf("],\"counted_all\":%s}\n", top->counted_at ? "true" : "false");
+  printf("],\"counted_all\":%s}\n", top->has_lower_bounds ? "false" : "true");
 }

@@ -12,8 +12,7 @@
 
 #include <unistd.h>
 
-enum { EACH_MS = 1000, SWEEP_MS = 200 }; /* of each second so much is spent counting */
-enum { ONCE_MS = 2000, AT_ONCE_MS = 50 }; /* and so much for a program, or for people, who look once */
+enum { EACH_MS = 1000 };
 
 static volatile sig_atomic_t stopped;
 
@@ -62,7 +61,7 @@ static int watch(struct top *top) {
   screen_open();
   do {
     int64_t begun = cli_monotonic_ms();
-    seen = top_look(top) && top_sweep(top, SWEEP_MS);
+    seen = top_look(top) && top_count(top);
     if (!seen && !cli_outlast(top->cli, INT64_MAX, &top->error)) break;
     if (seen) {
       fputs("\033[H\033[J", stdout);
@@ -75,14 +74,12 @@ static int watch(struct top *top) {
   return seen ? CLI_OK : cli_fail(top->cli, &top->error);
 }
 
-/* People see at once what one look says. A program gets what is done per second as well, which takes a second to see
- * where anything is left to do. Counting may take as long as --timeout says; what was not counted then is told of. */
+/* A table is printed at once. JSON also has rates, which take a second to measure if any run is unfinished. */
 static int look_once(struct top *top) {
   bool table = top->cli->format == CLI_TABLE;
-  int64_t begun = cli_monotonic_ms(), most = top->cli->timeout_ms;
-  if (most < 0) most = table ? AT_ONCE_MS : ONCE_MS;
-  bool seen = top_look(top) && top_sweep(top, most);
-  bool over = table || (seen && top->counted_at && !top->sweep.seen);
+  int64_t begun = cli_monotonic_ms();
+  bool seen = top_look(top) && top_count(top);
+  bool over = table || (seen && !top->unfinished);
   int64_t left = over ? 0 : begun + EACH_MS - cli_monotonic_ms();
   if (seen && left > 0) cli_sleep_ms(left);
   if (!seen || (!over && !top_look(top))) return cli_fail(top->cli, &top->error);
@@ -117,23 +114,23 @@ const struct cli_verb cli_verb_top = {
     .name = "top",
     .summary = "watch queues, workers and recent failures",
     .usage = "top [--once]",
-    .examples = "ff top                                 press q to quit\n"
-                "ff top --url http://127.0.0.1:9090\n"
-                "ff top --once -o json | jq '.lanes[] | select(.waiting > 100)'",
-    .notes = "The display refreshes every second. In a very large store, counting runs that are\n"
-             "not running, queued, throttled or paused takes several refreshes. A line at the\n"
-             "top then shows the age of those counts.\n"
-             "\n"
-             "WAITING counts the other unfinished runs by status, such as retrying. A pipe\n"
-             "gets low-level states instead: WAITING for a worker, DELAYED, and BLOCKED, which\n"
-             "means suspended or waiting for children or dependencies.\n"
-             "\n"
-             "DONE/S counts runs that finish with any outcome. Above 50 per second, its split\n"
-             "by queue is estimated from a sample.\n"
-             "\n"
-             "--once omits rates. In a very large store, those other counts cover only the\n"
-             "oldest runs, unless you allow more time with --timeout. -o json takes a second\n"
-             "and includes rates. Its `counted_all` field is false if a count is incomplete.",
+    .examples =
+        "ff top                                 press q to quit\n"
+        "ff top --url http://127.0.0.1:9090\n"
+        "ff top --once -o json | jq '.lanes[] | select(.waiting > 100)'",
+    .notes =
+        "The display refreshes every second. Large counts are those of the metrics, and\n"
+        "can be some seconds old. A + marks a lower bound.\n"
+        "\n"
+        "WAITING counts the other unfinished runs by status, such as retrying.\n"
+        "\n"
+        "DONE/S counts runs that finish with any outcome. Above 50 per second, its split\n"
+        "by queue is estimated from a sample.\n"
+        "\n"
+        "--once omits rates. -o json takes a second and includes them. There, `waiting`\n"
+        "counts queued and paused runs, `blocked` those that await a signal, an approval\n"
+        "or other runs, and `delayed` the rest. `counted_all` is false if a count is a\n"
+        "lower bound.",
     .options = options,
     .run = run_top,
 };

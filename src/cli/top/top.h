@@ -8,26 +8,18 @@
 
 enum { TOP_FAILURES = 10 };
 
-/* People see statuses: those of enum ff_run_status, and one that the API counts as awaiting_children. */
-enum { TOP_DEPENDENCIES = FF_run_status_COUNT, TOP_STATUSES };
-
-struct top_counts {
-  size_t waiting, running, delayed, blocked;
-  size_t statuses[TOP_STATUSES];
-};
-
 struct top_lane {
   char name[65];
-  uint8_t state;                 /* enum ff_lane_state */
-  struct top_counts counts, next; /* next: of the sweep under way */
-  size_t ended;                  /* since the last look */
+  uint8_t state; /* enum ff_lane_state */
+  size_t counts[FF_run_status_COUNT];
+  size_t ended; /* since the last look */
 };
 
 struct top_worker {
   char instance[257];
   char lanes[257];  /* a,b */
   int64_t heard_ms; /* 0 = it is not registered */
-  size_t running, next;
+  size_t running;
 };
 
 struct top_failure {
@@ -41,17 +33,6 @@ struct top_failures {
   size_t count;
 };
 
-/* One reading of all executions that have not ended, and of those that failed; sweep.c. */
-struct top_sweep {
-  char *cursor;          /* NULL = none is under way */
-  bool whole;            /* it began with the first execution there is */
-  int64_t from, oldest;  /* ms: it began with those made then; the oldest that has not ended */
-  int64_t begun;         /* monotonic ms, as the next two */
-  int64_t whole_at, whole_took;
-  size_t seen;           /* that have not ended */
-  struct top_failures failures;
-};
-
 struct top {
   struct cli *cli;
   struct ff_error error; /* of a look that failed */
@@ -62,9 +43,9 @@ struct top {
   size_t lane_count, lane_room, worker_count, worker_room;
   bool lanes_by_name; /* they are in that order; top_lane */
   struct top_failures failures;
-  int64_t counted_at; /* monotonic ms, when the last sweep ended; 0 = none has yet */
-  struct top_sweep sweep;
-  bool has_indexed_counts; /* the running runs and the backlog are current, although the sweep is not */
+  size_t unfinished;
+  bool is_lower_bound[FF_run_status_COUNT];
+  bool has_lower_bounds;
 
   unsigned char *cursor; /* behind the last event of the last look */
   size_t cursor_size;
@@ -77,10 +58,8 @@ struct top_worker *top_worker(struct top *top, struct ff_str instance);
 
 /* Each answers false when the store cannot be read: top->error says why. */
 bool top_look(struct top *top);       /* lanes, workers, what has ended since the last look */
-bool top_sweep(struct top *top, int64_t most_ms); /* goes on counting, for about so long */
+bool top_count(struct top *top);      /* unfinished runs, and the latest failures */
 void top_fini(struct top *top);
-/* A count that the indexes can't give in full keeps the sweep's value. */
-void top_count_from_indexes(struct top *top);
 
 /* On standard output. rows: of the terminal, 0 = show everything. */
 void top_show(struct top *top, size_t rows);

@@ -8,8 +8,10 @@
 enum { GROUPS_MAX = 2000, GROUPS_WITH_KEYS_MAX = 500 };
 
 static uint64_t hash_group(const struct counted_runs *g) {
-  const struct ff_str names[] = {g->task, g->lane_id, g->queue, g->required, g->throttled_by};
-  const uint8_t states[] = {g->place, g->public_state, g->kind_offer, g->is_paused};
+  const struct ff_str names[] = {g->task,     g->lane_id,      g->queue,
+                                 g->required, g->throttled_by, g->error_type};
+  const uint8_t states[] = {g->place,  g->public_state, g->kind_offer,  g->is_paused,
+                            g->status, g->reason,       g->wait_status, g->is_delayed};
   uint64_t hash = hash_fnv1a64(states, sizeof states);
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     hash = hash_mix64(hash) ^ hash_fnv1a64(names[i].ptr, names[i].len);
@@ -35,8 +37,8 @@ void counted_runs_merge_times(struct counted_runs *sum, const struct counted_run
 
 struct counted_runs counted_runs_copy(const struct counted_runs *runs, struct arena *arena) {
   struct counted_runs copy = *runs;
-  struct ff_str *names[] = {&copy.namespace_, &copy.task,     &copy.lane_id,
-                            &copy.queue,      &copy.required, &copy.throttled_by};
+  struct ff_str *names[] = {&copy.namespace_, &copy.task,         &copy.lane_id,    &copy.queue,
+                            &copy.required,   &copy.throttled_by, &copy.error_type, &copy.message};
   for (size_t i = 0; i < ARRAY_LEN(names); i++)
     if (text_present(*names[i])) *names[i] = arena_text(arena, *names[i]);
   return copy;
@@ -62,11 +64,6 @@ void backlog_groups_add(struct backlog_groups *all, const struct counted_runs *r
   } else {
     all->is_incomplete = true;
   }
-}
-
-struct shared_backlog backlog_groups_view(const struct backlog_groups *all) {
-  if (all->is_incomplete) return (struct shared_backlog){0};
-  return (struct shared_backlog){all->groups.items, all->groups.count, true, all->omits_limit_keys};
 }
 
 struct shared_backlog shared_backlog_copy(const struct shared_backlog *from, struct arena *arena) {

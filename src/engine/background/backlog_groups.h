@@ -1,5 +1,5 @@
 /*
- * Collects the runs of the backlog into the groups of a shared count (op/args/backlog.h).
+ * Collects unfinished runs into the groups of a shared count (op/args/backlog.h).
  */
 #ifndef ENGINE_BACKGROUND_BACKLOG_GROUPS_H
 #define ENGINE_BACKGROUND_BACKLOG_GROUPS_H
@@ -15,7 +15,6 @@ struct backlog_groups {
   bool is_incomplete; /* there were too many groups, or a shard was unreadable */
 };
 void backlog_groups_add(struct backlog_groups *, const struct counted_runs *, struct arena *);
-struct shared_backlog backlog_groups_view(const struct backlog_groups *);
 struct shared_backlog shared_backlog_copy(const struct shared_backlog *, struct arena *);
 
 /* Extends the times of `sum` to include those of `runs`. */

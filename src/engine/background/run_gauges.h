@@ -1,14 +1,14 @@
 /*
  * ff_executions, ff_work_executions and their oldest waits.
  *
- * The gauges are the sum of two sweeps: sample_queues.c counts the backlog and the running runs, and sample.c counts
+ * The gauges are the sum of the sweeps: sample_queues.c counts the backlog and the running runs, and sample.c counts
  * the other unfinished runs. Any thread may call these functions.
  */
 #ifndef ENGINE_BACKGROUND_RUN_GAUGES_H
 #define ENGINE_BACKGROUND_RUN_GAUGES_H
 
 #include "base/metrics.h"
-#include "op/op.h"
+#include "engine/background/gauge_sweep.h"
 #include "op/tx/vec.h"
 
 struct run_tally {
@@ -31,7 +31,16 @@ struct run_ranges {
 /* Appends a copy of the range and its key. */
 void run_ranges_add(struct run_ranges *, struct run_range, struct arena *);
 
+/* Sorted by name. */
+struct queue_series {
+  struct metric_series *items;
+  uint32_t count, capacity;
+};
+struct metric_series *queue_series_find_or_add(struct queue_series *, struct ff_str name,
+                                               struct arena *);
+
 struct backlog_tallies {
+  struct queue_series queues;
   struct run_tally lanes, works;
   struct run_ranges mixed; /* stretches with several namespaces, which `works` omits */
 };
@@ -41,7 +50,7 @@ struct held_tallies {
 };
 
 struct engine;
-void run_gauges_set_backlog(struct engine *, const struct backlog_tallies *, int64_t now);
+void run_gauges_set_backlog(struct engine *, enum sweep_part, const struct backlog_tallies *, int64_t now);
 void run_gauges_set_held(struct engine *, const struct held_tallies *);
 /* Appends the latest `mixed` stretches. */
 void run_gauges_add_mixed(struct engine *, struct run_ranges *, struct arena *);

@@ -30,25 +30,27 @@ struct sample {
   struct gauge_sweep sweep;
   bool no_room; /* the store does not know its own: it is not asked again */
   int64_t next_others;
-  uint64_t batches;          /* engine.counts.batches at the last page */
-  uint32_t part;        /* what it looks at: `parts` */
-  char cursor[640];     /* in that part, as are */
+  uint64_t batches; /* engine.counts.batches at the last page */
+  uint32_t part;    /* what it looks at: `parts` */
+  char cursor[640]; /* in that part, as are */
   struct owing_flow last_owing;
   uint64_t found;
   struct arena arena, position; /* of `ranges`, and of the key in the last of them */
   struct run_ranges ranges;     /* a stack of those that are still to be read */
   struct held_tallies tallies;
+  struct backlog_groups groups;
 };
 
 static void init_sample(void *state) {
   struct sample *s = state;
-  s->sweep.next_page = INT64_MAX;
+  gauge_sweep_init(&s->sweep, SWEEP_HELD);
   arena_init(&s->arena);
   arena_init(&s->position);
 }
 
 static void free_sample(void *state) {
   struct sample *s = state;
+  gauge_sweep_fini(&s->sweep);
   arena_fini(&s->arena);
   arena_fini(&s->position);
 }
@@ -68,6 +70,7 @@ static void begin(struct sample *s, int64_t now, uint64_t batches) {
   memset(&s->tallies, 0, sizeof s->tallies);
   arena_reset(&s->arena);
   s->ranges = (struct run_ranges){0};
+  s->groups = (struct backlog_groups){0};
   s->sweep.next_sweep = now + EACH_MS;
   s->sweep.busy_us = 0;
   s->batches = batches;
@@ -79,9 +82,12 @@ static void begin(struct sample *s, int64_t now, uint64_t batches) {
 
 static int64_t later(int64_t a, int64_t b) { return a > b ? a : b; }
 
-static void end(struct engine *e, struct sample *s, int64_t now) {
-  run_gauges_set_held(e, &s->tallies);
+static void end(struct engine *e, struct sample *s, bool has_failed, int64_t now) {
+  s->groups.is_incomplete |= has_failed;
+  gauge_sweep_publish(&s->sweep, &s->groups, s->sweep.busy_us * SWEEP_SHARE);
   s->sweep.under_way = false;
+  if (has_failed) return;
+  run_gauges_set_held(e, &s->tallies);
   s->sweep.next_sweep = later(s->sweep.next_sweep, now + s->sweep.busy_us / 1000 * SWEEP_SHARE);
 }
 
@@ -180,6 +186,7 @@ static void count_run(struct sample *s, const struct run_range *range,
                       const struct counted_runs *run, struct arena *arena) {
   if (range->in_stretch) run_tally_add_work(&s->tallies.mixed_works, run, arena);
   if (run->place != RUN_HELD) return; /* sample_queues.c counts it */
+  backlog_groups_add(&s->groups, run, &s->arena);
   run_tally_add_lane(&s->tallies.lanes, run);
   run_tally_add_work(&s->tallies.works, run, arena);
 }
@@ -205,9 +212,8 @@ static enum ff_rc read_executions(struct engine *e, struct sample *s, struct are
   return FF_OK;
 }
 
-static enum ff_rc (*const parts[])(struct engine *, struct sample *, struct arena *,
-                                   bool *more) = {read_workers, read_cancels, read_room,
-                                                  read_events, read_lanes, read_executions};
+static enum ff_rc (*const parts[])(struct engine *, struct sample *, struct arena *, bool *more) = {
+    read_workers, read_cancels, read_room, read_events, read_lanes, read_executions};
 
 /* ---- when ---- */
 
@@ -228,8 +234,8 @@ static void step(struct engine *e) {
   arena_fini(&arena);
   int64_t took_us = clock_monotonic_us() - began_us;
   s->sweep.busy_us += took_us;
-  if (failed) s->sweep.under_way = false;
-  else if (!more) end(e, s, now);
+  s->groups.is_incomplete |= view_is_partial(e);
+  if (failed || !more) end(e, s, failed, now);
   uint64_t batches = e->counts->batches;
   int64_t share = batches == s->batches ? PAGE_SHARE : BUSY_SHARE;
   int64_t pause_ms = (took_us * share + 999) / 1000;
@@ -238,8 +244,17 @@ static void step(struct engine *e) {
                s->sweep.under_way && !s->sweep.asked_until_us ? now + pause_ms : INT64_MAX);
 }
 
-static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
-                          void (*read_page)(struct engine *), bool is_for_overview) {
+struct gauge_sweep *sample_sweep(const struct engine *e, enum sweep_part part) {
+  return part == SWEEP_HELD ? &modules_of(e)->sample->sweep : queue_sample_sweep(e, part);
+}
+
+void sample_step(struct engine *e, enum sweep_part part) {
+  if (part == SWEEP_HELD) step(e);
+  else queue_sample_step(e, part);
+}
+
+static bool refresh_sweep(struct engine *e, enum sweep_part part, bool is_for_overview) {
+  struct gauge_sweep *s = sample_sweep(e, part);
   if (atomic_exchange(&s->taken, true)) return false;
   bool mine = s->under_way ? s->asked_until_us || !executor_of(e)->service.started
                            : store_now(e) >= s->next_sweep;
@@ -247,7 +262,7 @@ static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
   /* If the previous sweep took longer than the wait, waiting would only delay the old figures. */
   if (is_for_overview && s->busy_us > wait_us) wait_us = 0;
   if (mine && !s->asked_until_us) s->asked_until_us = clock_monotonic_us() + wait_us;
-  if (mine) read_page(e);
+  if (mine) sample_step(e, part);
   bool more = mine && s->under_way && clock_monotonic_us() < s->asked_until_us;
   bool left = mine && s->under_way && !more; /* to the service thread */
   if (!more) s->asked_until_us = 0;
@@ -257,35 +272,38 @@ static bool refresh_sweep(struct engine *e, struct gauge_sweep *s,
   return more;
 }
 
+static bool refresh_sweeps(struct engine *e, bool is_for_overview) {
+  for (enum sweep_part part = 0; part < SWEEP_PARTS; part++)
+    if (refresh_sweep(e, part, is_for_overview)) return true;
+  return false;
+}
+
 bool sample_refresh(struct engine *e, const void *args) {
   const struct ff_engine_stats_args *a = args;
   if (a->skip_gauges) return false;
-  if (a->overview_gauges)
-    return refresh_sweep(e, queue_sample_sweep(e), queue_sample_step, true) ||
-           refresh_sweep(e, &modules_of(e)->sample->sweep, step, true);
+  if (a->overview_gauges) return refresh_sweeps(e, true);
   uint32_t stream_ops = e->gate.stream_ops;
   for (uint32_t i = 0; view_member(e, i); i++) stream_ops += view_member(e, i)->gate.stream_ops;
   metric_set(METRIC_stream_ops, 0, 0, stream_ops);
-  bool more = refresh_sweep(e, queue_sample_sweep(e), queue_sample_step, false) ||
-              refresh_sweep(e, &modules_of(e)->sample->sweep, step, false) ||
-              stuck_gauge_refresh(e);
+  bool more = refresh_sweeps(e, false) || stuck_gauge_refresh(e);
   if (!more) totals_sample_refresh(e);
   return more;
 }
 
-static void continue_sweep(struct engine *e, struct gauge_sweep *s,
-                           void (*read_page)(struct engine *), int64_t now) {
-  if (atomic_load(&s->next_page) > now || atomic_exchange(&s->taken, true)) return;
-  if (s->under_way) read_page(e);
-  atomic_store(&s->taken, false);
-}
-
 int64_t sample_next_page(const struct engine *e) {
-  int64_t all = modules_of(e)->sample->sweep.next_page, queues = queue_sample_sweep(e)->next_page;
-  return all < queues ? all : queues;
+  int64_t first = INT64_MAX;
+  for (enum sweep_part part = 0; part < SWEEP_PARTS; part++) {
+    int64_t next = sample_sweep(e, part)->next_page;
+    if (next < first) first = next;
+  }
+  return first;
 }
 
 void sample_go_on(struct engine *e, int64_t now) {
-  continue_sweep(e, queue_sample_sweep(e), queue_sample_step, now);
-  continue_sweep(e, &modules_of(e)->sample->sweep, step, now);
+  for (enum sweep_part part = 0; part < SWEEP_PARTS; part++) {
+    struct gauge_sweep *s = sample_sweep(e, part);
+    if (atomic_load(&s->next_page) > now || atomic_exchange(&s->taken, true)) continue;
+    if (s->under_way) sample_step(e, part);
+    atomic_store(&s->taken, false);
+  }
 }

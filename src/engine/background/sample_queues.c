@@ -30,7 +30,6 @@ enum sweep_phase { LOADING, FINDING_LINES, COUNTING_STRETCH };
 struct totals {
   struct backlog_tallies tallies;
   struct backlog_groups groups;
-  VEC(struct metric_series) queues; /* sorted by name */
 };
 
 /* Lives in the sweep's arena. */
@@ -51,10 +50,8 @@ struct progress {
   struct totals totals;
 };
 
+/* The module has one for the lines, and one for the tree. */
 struct queue_sample {
-  pthread_mutex_t lock; /* for `latest` and its arena */
-  struct backlog_count latest;
-  struct arena latest_arena;
   struct gauge_sweep sweep;
   struct arena arena, position; /* both exist while the sweep is in progress */
   struct progress *progress;
@@ -63,28 +60,8 @@ struct queue_sample {
 
 /* ---- totals ---- */
 
-static struct metric_series *find_or_add_queue(struct queue_sample *s, struct ff_str name) {
-  struct totals *t = &s->progress->totals;
-  uint32_t low = 0, high = t->queues.count;
-  while (low < high) {
-    uint32_t middle = (low + high) / 2;
-    int order = text_compare(t->queues.items[middle].name, name);
-    if (!order) return &t->queues.items[middle];
-    if (order < 0) low = middle + 1;
-    else high = middle;
-  }
-  struct metric_series added = {.name = arena_text(&s->arena, name)};
-  VEC_PUSH(&s->arena, t->queues, added);
-  struct metric_series *queue = &t->queues.items[low];
-  memmove(queue + 1, queue, (t->queues.count - 1 - low) * sizeof *queue);
-  *queue = added;
-  return queue;
-}
-
 static void clear_totals(struct queue_sample *s) {
   memset(&s->progress->totals, 0, sizeof s->progress->totals);
-  /* One series always exists, so that a query can distinguish no runs from no count. */
-  (void)find_or_add_queue(s, TEXT_LIT("default"));
 }
 
 static enum metric_demand demand_of(uint8_t public_state) {
@@ -98,9 +75,10 @@ static void add_runs(struct queue_sample *s, const struct counted_runs *runs, bo
   struct totals *t = &s->progress->totals;
   run_tally_add_lane(&t->tallies.lanes, runs);
   if (has_namespace) run_tally_add_work(&t->tallies.works, runs, scratch);
-  if (runs->place <= RUN_PARKED) backlog_groups_add(&t->groups, runs, &s->arena);
+  backlog_groups_add(&t->groups, runs, &s->arena);
   if (runs->place == RUN_PARKED) return;
-  struct metric_series *queue = find_or_add_queue(s, runs->queue);
+  struct metric_series *queue =
+      queue_series_find_or_add(&t->tallies.queues, runs->queue, &s->arena);
   queue->values[demand_of(runs->public_state)] += runs->count;
   if (runs->is_paused && runs->public_state == FF_public_state_waiting)
     queue->paused += runs->count;
@@ -307,11 +285,15 @@ static void begin_sweep(struct queue_sample *s, int64_t now) {
   s->sweep.busy_us = 0;
   s->progress = ARENA_NEW(&s->arena, struct progress);
   s->progress->began_at = now;
+  s->progress->has_parked_ranges = s->sweep.part == SWEEP_TREE; /* the other sweep counts them */
   s->progress->page_size = s->first_page_size;
   clear_totals(s);
+  if (s->sweep.part == SWEEP_TREE) {
+    push_range(s, INDEX_execution_queued_all, (struct execution){0}, false);
+    return;
+  }
   push_range(s, INDEX_execution_due,
              (struct execution){.lifecycle_phase = FF_lifecycle_phase_active}, true);
-  push_range(s, INDEX_execution_queued_all, (struct execution){0}, false);
   push_range(s, INDEX_execution_eligible_all, (struct execution){0}, true);
 }
 
@@ -333,17 +315,8 @@ static void end_sweep(struct engine *e, struct queue_sample *s, bool has_failed,
   int64_t pause_us = pause_after_us(s->sweep.busy_us);
   s->first_page_size = s->progress->has_long_stretch ? SHORT_PAGE : PAGE;
   t->groups.is_incomplete |= has_failed;
-  struct shared_backlog backlog = backlog_groups_view(&t->groups);
-  if (!has_failed) {
-    metric_set_queue_runs(t->queues.items, t->queues.count);
-    run_gauges_set_backlog(e, &t->tallies, now);
-  }
-  pthread_mutex_lock(&s->lock);
-  arena_reset(&s->latest_arena);
-  s->latest =
-      (struct backlog_count){shared_backlog_copy(&backlog, &s->latest_arena), s->latest.number + 1,
-                             clock_monotonic_us(), s->sweep.busy_us, pause_us};
-  pthread_mutex_unlock(&s->lock);
+  if (!has_failed) run_gauges_set_backlog(e, s->sweep.part, &t->tallies, now);
+  gauge_sweep_publish(&s->sweep, &t->groups, pause_us);
   s->sweep.next_sweep = now + INTERVAL_MS + pause_us / 1000;
   free_sweep(s);
 }
@@ -362,8 +335,8 @@ static enum ff_rc count_briefly(struct engine *e, struct queue_sample *s, struct
   return FF_OK;
 }
 
-void queue_sample_step(struct engine *e) {
-  struct queue_sample *s = modules_of(e)->queue_sample;
+void queue_sample_step(struct engine *e, enum sweep_part part) {
+  struct queue_sample *s = &modules_of(e)->queue_sample[part];
   int64_t began_us = clock_monotonic_us(), now = store_now(e), next_page = INT64_MAX;
   struct arena arena;
   if (!s->sweep.under_way) begin_sweep(s, now);
@@ -383,34 +356,26 @@ void queue_sample_step(struct engine *e) {
   atomic_store(&s->sweep.next_page, next_page);
 }
 
-struct gauge_sweep *queue_sample_sweep(const struct engine *e) {
-  return &modules_of(e)->queue_sample->sweep;
+struct gauge_sweep *queue_sample_sweep(const struct engine *e, enum sweep_part part) {
+  return &modules_of(e)->queue_sample[part].sweep;
 }
 
-struct backlog_count queue_sample_latest(const struct engine *e, struct arena *arena) {
-  struct queue_sample *s = modules_of(e)->queue_sample;
-  pthread_mutex_lock(&s->lock);
-  struct backlog_count latest = s->latest;
-  if (!arena) latest.backlog.count = 0;
-  else latest.backlog = shared_backlog_copy(&latest.backlog, arena);
-  pthread_mutex_unlock(&s->lock);
-  return latest;
+static void init_samples(void *state) {
+  struct queue_sample *samples = state;
+  for (enum sweep_part part = 0; part < SWEEP_HELD; part++) {
+    gauge_sweep_init(&samples[part].sweep, part);
+    samples[part].first_page_size = PAGE;
+  }
 }
 
-static void init_sample(void *state) {
-  struct queue_sample *s = state;
-  module_init_lock(s);
-  arena_init(&s->latest_arena);
-  s->sweep.next_page = INT64_MAX;
-  s->first_page_size = PAGE;
+static void free_samples(void *state) {
+  struct queue_sample *samples = state;
+  for (enum sweep_part part = 0; part < SWEEP_HELD; part++) {
+    free_sweep(&samples[part]);
+    gauge_sweep_fini(&samples[part].sweep);
+  }
 }
 
-static void free_sample(void *state) {
-  struct queue_sample *s = state;
-  free_sweep(s);
-  arena_fini(&s->latest_arena);
-  module_fini_lock(s);
-}
-
-const struct module queue_sample_module = {
-    .state_size = sizeof(struct queue_sample), .init = init_sample, .fini = free_sample};
+const struct module queue_sample_module = {.state_size = SWEEP_HELD * sizeof(struct queue_sample),
+                                           .init = init_samples,
+                                           .fini = free_samples};

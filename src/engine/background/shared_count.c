@@ -4,9 +4,10 @@
 #include "engine/background/shared_count.h"
 
 #include "base/park.h"
-#include "engine/background/sample_queues.h"
+#include "engine/background/sample.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
+#include "engine/search/search.h"
 #include "op/query/query.h"
 #include "op/values/values.h"
 
@@ -22,9 +23,11 @@ enum {
 
 struct shared_count {
   pthread_mutex_t lock;
-  uint64_t awaited; /* the number of the sweep that callers wait for, or 0 */
-  int64_t wait_until_us;
-  bool is_unclaimed; /* no caller has used that sweep yet */
+  struct sweep_wait {
+    uint64_t awaited; /* the number of the sweep that callers wait for, or 0 */
+    int64_t until_us;
+    bool is_unclaimed; /* no caller has used that sweep yet */
+  } waits[SWEEP_PARTS];
 };
 
 const struct module shared_count_module = {
@@ -35,57 +38,92 @@ static int64_t due_us(const struct backlog_count *count) {
   return count->finished_us + (count->pause_us > PAUSE_MIN_US ? count->pause_us : PAUSE_MIN_US);
 }
 
-static struct backlog_count recent_count(const struct engine *e, struct arena *arena) {
-  struct backlog_count count = queue_sample_latest(e, arena);
-  if (clock_monotonic_us() > due_us(&count) + GRACE_US + count.busy_us * GRACE_FACTOR)
-    count.backlog = (struct shared_backlog){0};
-  return count;
+/* The recent counts of all parts. */
+struct recent_counts {
+  struct backlog_count parts[SWEEP_PARTS];
+  struct shared_backlog all;
+  int64_t began_us;
+};
+
+static struct recent_counts read_recent_counts(const struct engine *e, struct arena *arena) {
+  struct recent_counts recent = {.began_us = clock_monotonic_us()};
+  VEC(struct counted_runs) groups = {0};
+  for (enum sweep_part part = 0; part < SWEEP_PARTS; part++) {
+    struct backlog_count *count = &recent.parts[part];
+    *count = gauge_sweep_latest(sample_sweep(e, part), arena);
+    if (recent.began_us > due_us(count) + GRACE_US + count->busy_us * GRACE_FACTOR)
+      count->backlog = (struct shared_backlog){0};
+    for (uint32_t i = 0; i < count->backlog.count; i++)
+      VEC_PUSH(arena, groups, count->backlog.groups[i]);
+    recent.all.known_places |= count->backlog.known_places;
+    recent.all.omits_limit_keys |= count->backlog.omits_limit_keys;
+  }
+  recent.all.groups = groups.items;
+  recent.all.count = groups.count;
+  return recent;
 }
 
 /* Reads a page of that sweep, unless it has finished. The service thread reads the rest. Returns false if another
  * thread is reading. */
-static bool advance_sweep(struct engine *e, uint64_t number) {
-  struct gauge_sweep *sweep = queue_sample_sweep(e);
+static bool advance_sweep(struct engine *e, enum sweep_part part, uint64_t number) {
+  struct gauge_sweep *sweep = sample_sweep(e, part);
   if (atomic_exchange(&sweep->taken, true)) return false;
   sweep->asked_until_us = 0; /* a scrape that finds the sweep taken doesn't come back for it */
-  if (queue_sample_latest(e, NULL).number < number) queue_sample_step(e);
+  if (gauge_sweep_latest(sweep, NULL).number < number) sample_step(e, part);
   bool has_more = sweep->under_way;
   atomic_store(&sweep->taken, false);
   if (has_more) duties_wake(e);
   return true;
 }
 
-static bool help_awaited_sweep(struct engine *e) {
+static bool help_awaited_sweeps(struct engine *e, uint32_t places) {
   struct shared_count *s = modules_of(e)->shared_count;
-  pthread_mutex_lock(&s->lock);
-  uint64_t awaited = clock_monotonic_us() < s->wait_until_us ? s->awaited : 0;
-  pthread_mutex_unlock(&s->lock);
-  if (queue_sample_latest(e, NULL).number >= awaited) return false;
-  if (!advance_sweep(e, awaited)) (void)park_wait(&(struct park){0}, BUSY_POLL_US);
-  return true;
+  for (enum sweep_part part = 0; part < SWEEP_PARTS; part++) {
+    if (!(places & sweep_places(part))) continue;
+    pthread_mutex_lock(&s->lock);
+    uint64_t awaited = clock_monotonic_us() < s->waits[part].until_us ? s->waits[part].awaited : 0;
+    pthread_mutex_unlock(&s->lock);
+    if (gauge_sweep_latest(sample_sweep(e, part), NULL).number >= awaited) continue;
+    if (!advance_sweep(e, part, awaited)) (void)park_wait(&(struct park){0}, BUSY_POLL_US);
+    return true;
+  }
+  return false;
 }
 
 /* Starts the next sweep if it is due. Returns true if the caller should wait for it. */
-static bool request_sweep(struct engine *e, const struct backlog_count *used, int64_t began_us) {
+static bool request_sweep(struct engine *e, enum sweep_part part, const struct backlog_count *used,
+                          int64_t began_us) {
   struct shared_count *s = modules_of(e)->shared_count;
-  bool waits = !used->backlog.is_known || used->busy_us < CHEAP_US;
+  struct sweep_wait *w = &s->waits[part];
+  bool waits = !used->backlog.known_places || used->busy_us < CHEAP_US;
   int64_t now_us = clock_monotonic_us();
   pthread_mutex_lock(&s->lock);
   /* The first caller after a wait accepts a result that is already due again, so that every wait makes progress. */
-  bool was_awaited = s->awaited && s->awaited == used->number && began_us < s->wait_until_us;
-  bool is_due = began_us >= due_us(used) && !(was_awaited && s->is_unclaimed);
-  if (s->awaited == used->number) s->is_unclaimed = false;
-  bool may_begin = s->awaited <= used->number || now_us > s->wait_until_us + WAIT_PAUSE_US;
-  if (is_due && waits && may_begin) {
-    s->awaited = used->number + 1;
-    s->wait_until_us = now_us + WAIT_US;
-    s->is_unclaimed = true;
-  }
-  waits = is_due && waits && now_us < s->wait_until_us;
+  bool was_awaited = w->awaited && w->awaited == used->number && began_us < w->until_us;
+  bool is_due = began_us >= due_us(used) && !(was_awaited && w->is_unclaimed);
+  bool may_begin = w->awaited <= used->number || now_us > w->until_us + WAIT_PAUSE_US;
+  if (is_due && waits && may_begin)
+    *w = (struct sweep_wait){used->number + 1, now_us + WAIT_US, .is_unclaimed = true};
+  waits = is_due && waits && now_us < w->until_us;
   pthread_mutex_unlock(&s->lock);
-  bool is_paced = atomic_load(&queue_sample_sweep(e)->next_page) != INT64_MAX;
+  bool is_paced = atomic_load(&sample_sweep(e, part)->next_page) != INT64_MAX;
   if (is_due && !waits && !(is_paced && executor_of(e)->service.started))
-    (void)advance_sweep(e, used->number + 1);
+    (void)advance_sweep(e, part, used->number + 1);
+  return waits;
+}
+
+/* A sweep counts as used only when the call ends. Otherwise two parts could keep expiring during each other's waits. */
+static bool request_sweeps(struct engine *e, const struct recent_counts *used, uint32_t places) {
+  struct shared_count *s = modules_of(e)->shared_count;
+  bool waits = false;
+  for (enum sweep_part part = 0; part < SWEEP_PARTS; part++)
+    if (places & sweep_places(part))
+      waits |= request_sweep(e, part, &used->parts[part], used->began_us);
+  pthread_mutex_lock(&s->lock);
+  for (enum sweep_part part = 0; part < SWEEP_PARTS && !waits; part++)
+    if (places & sweep_places(part) && s->waits[part].awaited == used->parts[part].number)
+      s->waits[part].is_unclaimed = false;
+  pthread_mutex_unlock(&s->lock);
   return waits;
 }
 
@@ -93,26 +131,27 @@ static bool request_sweep(struct engine *e, const struct backlog_count *used, in
 static bool may_share(void) { return !caller_is_limited(caller_current()); }
 
 bool count_runs_ahead_of_call(struct engine *e, const void *args) {
-  return may_share() && count_can_share(args) && help_awaited_sweep(e);
+  return may_share() && count_can_share(args) && help_awaited_sweeps(e, UINT32_MAX);
 }
 
 bool count_stuck_runs_ahead_of_call(struct engine *e, const void *args) {
   (void)args;
-  return may_share() && help_awaited_sweep(e);
+  return may_share() && help_awaited_sweeps(e, PLACES_OF_BACKLOG);
 }
 
 enum ff_rc count_runs_run(struct engine *e, const void *args, void *result,
                           struct ff_error *error) {
+  if (search_is_needed(&((const struct ff_count_runs_args *)args)->filter))
+    return search_count_runs(e, args, result, error);
   if (!may_share() || !count_can_share(args))
     return read_call(e, OP_count_runs, args, result, error);
-  int64_t began_us = clock_monotonic_us();
   struct count_runs_shared_result found = {0};
   struct arena arena;
   arena_init(&arena);
-  struct backlog_count count = recent_count(e, &arena);
-  struct count_runs_shared_args shared = {*(const struct ff_count_runs_args *)args, count.backlog};
+  struct recent_counts recent = read_recent_counts(e, &arena);
+  struct count_runs_shared_args shared = {*(const struct ff_count_runs_args *)args, recent.all};
   enum ff_rc rc = read_step(e, OP_count_runs_shared, &shared, &found, &arena, error);
-  if (rc == FF_OK && found.needs_backlog && request_sweep(e, &count, began_us)) rc = FF_MISS;
+  if (rc == FF_OK && request_sweeps(e, &recent, found.needed_places)) rc = FF_MISS;
   if (rc == FF_OK)
     values_deep_copy(op_infos[OP_count_runs].result, &found.counts, result,
                      (struct ff_memory **)result);
@@ -120,23 +159,22 @@ enum ff_rc count_runs_run(struct engine *e, const void *args, void *result,
   return rc;
 }
 
-static enum ff_rc read_stuck_runs(struct engine *e, const struct backlog_count *count,
+static enum ff_rc read_stuck_runs(struct engine *e, const struct recent_counts *recent,
                                   int64_t min_wait_ms, struct count_stuck_runs_shared_result *found,
                                   struct arena *arena, struct ff_error *error) {
-  struct count_stuck_runs_shared_args args = {{sizeof args}, count->backlog, min_wait_ms};
+  struct count_stuck_runs_shared_args args = {{sizeof args}, recent->all, min_wait_ms};
   return read_step(e, OP_count_stuck_runs_shared, &args, found, arena, error);
 }
 
 enum ff_rc count_stuck_runs_run(struct engine *e, const void *args, void *result,
                                 struct ff_error *error) {
   if (!may_share()) return read_call(e, OP_count_stuck_runs, args, result, error);
-  int64_t began_us = clock_monotonic_us();
   struct count_stuck_runs_shared_result found = {0};
   struct arena arena;
   arena_init(&arena);
-  struct backlog_count count = recent_count(e, &arena);
-  enum ff_rc rc = read_stuck_runs(e, &count, 0, &found, &arena, error);
-  if (rc == FF_OK && found.needs_backlog && request_sweep(e, &count, began_us)) rc = FF_MISS;
+  struct recent_counts recent = read_recent_counts(e, &arena);
+  enum ff_rc rc = read_stuck_runs(e, &recent, 0, &found, &arena, error);
+  if (rc == FF_OK && request_sweeps(e, &recent, found.needed_places)) rc = FF_MISS;
   if (rc == FF_OK)
     values_deep_copy(op_infos[OP_count_stuck_runs].result, &found.counts, result,
                      (struct ff_memory **)result);
@@ -148,8 +186,8 @@ enum ff_rc shared_count_stuck_runs(struct engine *e, int64_t min_wait_ms,
                                    struct ff_count_stuck_runs_result *result, struct arena *arena,
                                    struct ff_error *error) {
   struct count_stuck_runs_shared_result found = {0};
-  struct backlog_count count = recent_count(e, arena);
-  TRY(read_stuck_runs(e, &count, min_wait_ms, &found, arena, error));
+  struct recent_counts recent = read_recent_counts(e, arena);
+  TRY(read_stuck_runs(e, &recent, min_wait_ms, &found, arena, error));
   *result = found.counts;
   return FF_OK;
 }

@@ -1,7 +1,7 @@
 /*
- * count_runs and count_stuck_runs, which take a large backlog from the latest sweep (sample_queues.h).
+ * count_runs and count_stuck_runs, which take large numbers of unfinished runs from the latest sweeps (gauge_sweep.h).
  *
- * All callers share that sweep, so its cost doesn't grow with their number. If it is outdated, a call returns FF_MISS,
+ * All callers share those sweeps, so the cost doesn't grow with their number. If one is outdated, a call returns FF_MISS,
  * helps with a new sweep in `ahead`, and runs again. Any thread may call these functions, with no lock held.
  */
 #ifndef ENGINE_BACKGROUND_SHARED_COUNT_H

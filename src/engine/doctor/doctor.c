@@ -1,7 +1,7 @@
 /*
  * doctor: is the store healthy, and is its work done (U-76, CL-30)?
  *
- * Reads heads of indexes, never what is behind them: it costs the same on a store of any size. Over HTTP
+ * Reads the heads of the indexes of runs, so its cost doesn't grow with their number. Over HTTP
  * it runs on the thread that others wait for, who get their turn between two looks.
  */
 #include "engine/doctor/doctor.h"
@@ -34,9 +34,8 @@
 #define SKEW_MS 2000
 #define STEP_RECENT_MS 86400000
 #define PAGE 100 /* of each index */
-#define LANES_MAX 10000
-#define WORKERS_MAX 1000
-#define LIMITS_PAGE 1000
+#define LIST_PAGE 1000
+#define LIST_PAGES_MAX 20 /* of each list; the check then says that it is partial */
 #define EVENTS_PAGE 1000
 #define LOOP_RECENT_MS 600000
 #define MIB 1048576.0
@@ -50,7 +49,9 @@ struct doctor {
   struct find_overdue_result overdue;
   struct ff_count_stuck_runs_result stuck;
   bool has_stuck;
-  bool is_unsafe; /* check_store has found that writes have stopped */
+  uint32_t pages;  /* that the current check has read after the first of each list */
+  bool is_partial; /* it has stopped before the end of a list */
+  bool is_unsafe;  /* check_store has found that writes have stopped */
   struct ff_event_readers event_readers;
   struct find_overdue_result overdue_in[SHARDS_MAX + 1]; /* of each member of a sharded store */
 };
@@ -61,6 +62,12 @@ struct doctor {
 
 /* For "100 or more": a full page says nothing of what is behind it. */
 static const char *or_more(uint32_t count) { return count == PAGE ? " or more" : ""; }
+
+/* Whether a check should read the page at this cursor. */
+static bool has_next_page(struct doctor *d, struct ff_str cursor) {
+  d->is_partial |= cursor.len && ++d->pages >= LIST_PAGES_MAX;
+  return cursor.len && !d->is_partial;
+}
 
 /* ---- the store ---- */
 
@@ -81,21 +88,24 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
   double used = (double)use.used / MIB, limit = (double)use.limit / MIB;
   d->is_unsafe |= use.unsafe[0] != '\0';
   if (use.eviction[0])
-    SAY(d, fail, "maxmemory-policy is now %s, which lets the server delete runs when memory is "
-        "low; set it to noeviction", use.eviction);
+    SAY(d, fail,
+        "maxmemory-policy is now %s, which lets the server delete runs when memory is "
+        "low; set it to noeviction",
+        use.eviction);
   else if (use.unsafe[0]) SAY(d, fail, "accepts no writes: %s", use.unsafe);
   else if (use.limit && use.used > use.limit)
     SAY(d, fail,
-        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s, %s",
-        used, limit, use.setting, TRIM_ADVICE);
+        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s, %s", used,
+        limit, use.setting, TRIM_ADVICE);
   else if (use.is_full) SAY(d, fail, "accepts no writes: %s", use.refuses);
   else if (use.limit && used > NEARLY_FULL * limit)
     SAY(d, warn,
         "memory is nearly full (%.1f of %.1f MiB used), and a full store rejects new runs; raise "
         "%s, %s",
         used, limit, use.setting, TRIM_ADVICE);
-  else if (use.refuses || use.waits) SAY(d, warn, "responds in %lld ms, but accepts no writes: %s",
-                                         took_ms, use.refuses ? use.refuses : use.waits);
+  else if (use.refuses || use.waits)
+    SAY(d, warn, "responds in %lld ms, but accepts no writes: %s", took_ms,
+        use.refuses ? use.refuses : use.waits);
   else if (use.risk) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.risk);
   else if (use.slowdown[0]) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.slowdown);
   else SAY(d, ok, "responds in %lld ms", took_ms);
@@ -106,11 +116,13 @@ static enum ff_rc check_durability(struct doctor *d, struct ff_error *error) {
   const char *durability = d->e->store->traits.durability, *remedy = d->e->store->traits.remedy;
   (void)error;
   if (d->is_unsafe)
-    SAY(d, fail, "the database can now lose acknowledged work, so writes have stopped until you "
+    SAY(d, fail,
+        "the database can now lose acknowledged work, so writes have stopped until you "
         "correct its settings");
   else if (strncmp(durability, "fsync", 5) == 0) SAY(d, ok, "%s", durability);
-  else SAY(d, warn, "%s: acknowledged work can be lost%s%s", durability, remedy ? "; " : "",
-           remedy ? remedy : "");
+  else
+    SAY(d, warn, "%s: acknowledged work can be lost%s%s", durability, remedy ? "; " : "",
+        remedy ? remedy : "");
   return FF_OK;
 }
 
@@ -142,17 +154,15 @@ static struct ff_str last_step(const struct doctor *d, bool *recent) {
 
 /* As the answers of this moment have shown it. */
 static enum ff_rc check_clock(struct doctor *d, struct ff_error *error) {
-  int64_t ahead = d->e->store->time.given
-                      ? 0
-                      : store_now(d->e) + store_clock_ahead(d->e) - clock_wall_ms();
+  int64_t ahead =
+      d->e->store->time.given ? 0 : store_now(d->e) + store_clock_ahead(d->e) - clock_wall_ms();
   long long apart = ahead < 0 ? -ahead : ahead;
   const char *where = ahead < 0 ? "behind" : "ahead of";
   bool recent;
   struct ff_str step = last_step(d, &recent);
   (void)error;
-  SAY(d, ok,
-      "the store's clock is %lld ms %s this machine's"
-      TEXT_FMT, apart, where, TEXT_ARG(step));
+  SAY(d, ok, "the store's clock is %lld ms %s this machine's" TEXT_FMT, apart, where,
+      TEXT_ARG(step));
   if (apart > SKEW_MS || recent) d->check->status = FF_check_status_warn;
   return FF_OK;
 }
@@ -219,15 +229,13 @@ static enum ff_rc check_scanners(struct doctor *d, struct ff_error *error) {
   (void)error;
   if (here) late = name_scanners(d, is_late), off = name_scanners(d, is_off);
   exec_id_format(o->first_due, &id);
-  if (late.len) SAY(d, fail,
-                    "these scanners are more than three intervals late: "
-                    TEXT_FMT, TEXT_ARG(late));
+  if (late.len)
+    SAY(d, fail, "these scanners are more than three intervals late: " TEXT_FMT, TEXT_ARG(late));
   else if (o->due)
     SAY(d, warn, "runs overdue by more than a minute: %u%s, for example %s%s", o->due,
         or_more(o->due), id.text, here ? "" : "; no scanners run in this process");
-  else if (off.len) SAY(d, warn,
-                        "nothing is overdue, but these scanners are disabled: "
-                        TEXT_FMT, TEXT_ARG(off));
+  else if (off.len)
+    SAY(d, warn, "nothing is overdue, but these scanners are disabled: " TEXT_FMT, TEXT_ARG(off));
   else SAY(d, ok, "nothing is overdue%s", here ? "" : "; no scanners run in this process");
   return FF_OK;
 }
@@ -268,11 +276,14 @@ static enum ff_rc check_event_loops(struct doctor *d, struct ff_error *error) {
     const struct ff_published_event *event = &newest.events.items[i];
     if (!event->loop || event->published_at < since) continue;
     SAY(d, warn,
-        "task " TEXT_FMT " recently published \"" TEXT_FMT "\" in a loop of events; see "
+        "task " TEXT_FMT " recently published \"" TEXT_FMT
+        "\" in a loop of events; see "
         "`ff published %s`, and pause the task if the loop is a mistake",
         TEXT_ARG(event->cause_task), TEXT_ARG(event->name), event->id.text);
     break;
   }
+  d->is_partial = newest.events.count == EVENTS_PAGE &&
+                  newest.events.items[EVENTS_PAGE - 1].published_at >= since;
   return FF_OK;
 }
 
@@ -308,23 +319,34 @@ static enum ff_rc check_submissions(struct doctor *d, struct ff_error *error) {
   return FF_OK;
 }
 
+/* The keys of one name count as one definition. */
+static enum ff_rc count_limits(struct doctor *d, const char *only, size_t *count,
+                               struct ff_error *error) {
+  struct ff_list_limits_args args = {
+      .size = sizeof args, .limit = LIST_PAGE, .only = ff_text(only)};
+  struct ff_str counted = {0};
+  bool counts_names = !strcmp(only, "defined");
+  do {
+    struct ff_list_limits_result page;
+    TRY(read_step(d->e, OP_list_limits, &args, &page, d->arena, error));
+    for (size_t i = 0; i < page.limits.count; i++) {
+      struct ff_str name = page.limits.items[i].limit;
+      *count += !counts_names || !text_equal(limit_base(name), counted);
+      counted = limit_base(name);
+    }
+    args.cursor = page.next_cursor;
+  } while (has_next_page(d, args.cursor));
+  return FF_OK;
+}
+
 /* The check `stuck` reports the runs that wait for an undefined limit. */
 static enum ff_rc check_limits(struct doctor *d, struct ff_error *error) {
-  struct ff_list_limits_args args = {.size = sizeof args, .limit = LIMITS_PAGE};
-  struct ff_list_limits_result found;
   struct list_adopted_names_args all = {sizeof all};
   struct list_adopted_names_result adopted;
-  struct ff_str counted = {0};
   size_t defined = 0, full = 0;
-  TRY(read_step(d->e, OP_list_limits, &args, &found, d->arena, error));
+  TRY(count_limits(d, "defined", &defined, error));
+  TRY(count_limits(d, "waiting", &full, error));
   TRY(read_step(d->e, OP_list_adopted_names, &all, &adopted, d->arena, error));
-  for (size_t i = 0; i < found.limits.count; i++) {
-    const struct ff_limit *l = &found.limits.items[i];
-    full += l->waits;
-    if (!l->defined || text_equal(limit_base(l->limit), counted)) continue;
-    counted = limit_base(l->limit);
-    defined++;
-  }
   SAY(d, ok, "%zu defined, %zu with waiting runs", defined, full);
   if (!adopted.names.len) return FF_OK;
   SAY(d, ok,
@@ -339,15 +361,18 @@ static enum ff_rc check_limits(struct doctor *d, struct ff_error *error) {
 /* ---- who works ---- */
 
 static enum ff_rc check_lanes(struct doctor *d, struct ff_error *error) {
-  struct ff_list_lanes_args args = {.size = sizeof args, .limit = LANES_MAX};
-  struct ff_list_lanes_result found;
-  size_t states[FF_lane_state_COUNT] = {0};
-  TRY(read_step(d->e, OP_list_lanes, &args, &found, d->arena, error));
-  for (size_t i = 0; i < found.lanes.count; i++) states[found.lanes.items[i].state]++;
-  SAY(d, ok, "queues: %zu in total, %zu paused, %zu draining, %zu disabled", found.lanes.count,
-      states[FF_lane_state_paused], states[FF_lane_state_draining],
-      states[FF_lane_state_disabled]);
-  if (states[FF_lane_state_active] < found.lanes.count) d->check->status = FF_check_status_warn;
+  struct ff_list_lanes_args args = {.size = sizeof args, .limit = LIST_PAGE};
+  size_t states[FF_lane_state_COUNT] = {0}, total = 0;
+  do {
+    struct ff_list_lanes_result page;
+    TRY(read_step(d->e, OP_list_lanes, &args, &page, d->arena, error));
+    for (size_t i = 0; i < page.lanes.count; i++) states[page.lanes.items[i].state]++;
+    total += page.lanes.count;
+    args.cursor = page.next_cursor;
+  } while (has_next_page(d, args.cursor));
+  SAY(d, ok, "queues: %zu in total, %zu paused, %zu draining, %zu disabled", total,
+      states[FF_lane_state_paused], states[FF_lane_state_draining], states[FF_lane_state_disabled]);
+  if (states[FF_lane_state_active] < total) d->check->status = FF_check_status_warn;
   return FF_OK;
 }
 
@@ -358,19 +383,26 @@ static enum ff_rc read_stuck_runs(struct doctor *d, struct ff_error *error) {
 }
 
 static enum ff_rc check_workers(struct doctor *d, struct ff_error *error) {
-  struct ff_list_workers_args args = {.size = sizeof args, .limit = WORKERS_MAX};
+  struct ff_list_workers_args args = {.size = sizeof args, .limit = LIST_PAGE};
   struct ff_list_workers_result found;
   TRY(read_step(d->e, OP_list_workers, &args, &found, d->arena, error));
   d->workers = found.details;
+  size_t total = found.workers.count;
+  while (has_next_page(d, found.cursor)) {
+    args.after = found.cursor;
+    TRY(read_step(d->e, OP_list_workers, &args, &found, d->arena, error));
+    total += found.workers.count;
+  }
   TRY(read_stuck_runs(d, error));
-  SAY(d, ok, "%zu registered; no queue has waited a minute for one", found.workers.count);
+  SAY(d, ok, "%zu registered; no queue has waited a minute for one", total);
   stuck_check_workers(d->stuck.groups, d->arena, d->check);
   return FF_OK;
 }
 
 static enum ff_rc check_stuck(struct doctor *d, struct ff_error *error) {
   TRY(read_stuck_runs(d, error));
-  SAY(d, ok, "no run has been stuck for a minute");
+  SAY(d, ok, "no run has been stuck for a minute%s",
+      d->stuck.more ? " among those that were examined; `ff queues` counts them all" : "");
   stuck_check_runs(&d->stuck, d->arena, d->check);
   return FF_OK;
 }
@@ -394,9 +426,10 @@ static void warn_of_shared_task(struct doctor *d) {
       const struct ff_str *task = first_common_name(a->tasks, b->tasks);
       if (!task) continue;
       SAY(d, warn,
-          TEXT_FMT "; the apps \"" TEXT_FMT "\" and \"" TEXT_FMT "\" both define the task \""
-          TEXT_FMT "\" and take each other's runs; rename one task, unless it is moving between "
-          "the apps",
+          TEXT_FMT "; the apps \"" TEXT_FMT "\" and \"" TEXT_FMT
+                   "\" both define the task \"" TEXT_FMT
+                   "\" and take each other's runs; rename one task, unless it is moving between "
+                   "the apps",
           TEXT_ARG(d->check->detail), TEXT_ARG(b->app), TEXT_ARG(a->app), TEXT_ARG(*task));
       return;
     }
@@ -404,22 +437,39 @@ static void warn_of_shared_task(struct doctor *d) {
 }
 
 /* Schedules that outlived their task fire for ever, and nothing executes their runs. */
-static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
-  struct ff_list_tasks_args args = {.size = sizeof args, .limit = 1000};
-  struct ff_list_schedules_args schedule_args = {.size = sizeof schedule_args, .limit = 1000};
-  struct ff_list_tasks_result found;
-  struct ff_list_schedules_result schedules;
-  size_t paused = 0;
-  TRY(read_step(d->e, OP_list_tasks, &args, &found, d->arena, error));
-  schedule_args.omit = TEXT_LIT("dynamic");
-  TRY(read_step(d->e, OP_list_schedules, &schedule_args, &schedules, d->arena, error));
-  for (size_t i = 0; i < found.tasks.count; i++) paused += found.tasks.items[i].paused_at != 0;
-  if (schedules.orphaned.count)
+static enum ff_rc warn_of_orphans(struct doctor *d, struct ff_error *error) {
+  struct ff_list_schedules_args args = {
+      .size = sizeof args, .limit = LIST_PAGE, .omit = TEXT_LIT("dynamic")};
+  struct ff_str first = {0};
+  size_t orphans = 0;
+  do {
+    struct ff_list_schedules_result page;
+    TRY(read_step(d->e, OP_list_schedules, &args, &page, d->arena, error));
+    if (!orphans && page.orphaned.count) first = page.orphaned.items[0];
+    orphans += page.orphaned.count;
+    args.cursor = page.next_cursor;
+  } while (has_next_page(d, args.cursor));
+  if (orphans)
     SAY(d, warn,
-        "schedules whose task no running worker defines: %zu, for example " TEXT_FMT "; if the "
+        "schedules whose task no running worker defines: %zu, for example " TEXT_FMT
+        "; if the "
         "task was removed, delete the schedule with `ff schedule delete`",
-        schedules.orphaned.count, TEXT_ARG(schedules.orphaned.items[0]));
-  else SAY(d, ok, "%zu registered, %zu paused", found.tasks.count, paused);
+        orphans, TEXT_ARG(first));
+  return FF_OK;
+}
+
+static enum ff_rc check_tasks(struct doctor *d, struct ff_error *error) {
+  struct ff_list_tasks_args args = {.size = sizeof args, .limit = LIST_PAGE};
+  size_t total = 0, paused = 0;
+  do {
+    struct ff_list_tasks_result page;
+    TRY(read_step(d->e, OP_list_tasks, &args, &page, d->arena, error));
+    for (size_t i = 0; i < page.tasks.count; i++) paused += page.tasks.items[i].paused_at != 0;
+    total += page.tasks.count;
+    args.cursor = page.next_cursor;
+  } while (has_next_page(d, args.cursor));
+  SAY(d, ok, "%zu registered, %zu paused", total, paused);
+  TRY(warn_of_orphans(d, error));
   if (paused) d->check->status = FF_check_status_warn;
   warn_of_shared_task(d);
   return FF_OK;
@@ -453,21 +503,36 @@ static const struct check {
   const char *name;
   enum ff_rc (*look)(struct doctor *, struct ff_error *);
   bool in_each_member; /* of a sharded store */
-} checks[] = {{"store", check_store, true}, {"durability", check_durability, true},
-              {"schema", check_schema, true}, {"clock", check_clock, true},
-              {"secrets", check_secrets},   {"scanners", check_scanners, true},
-              {"leases", check_leases, true}, {"cancels", check_cancels},
-              {"lanes", check_lanes},       {"workers", check_workers},
-              {"limits", check_limits},     {"rows", check_rows},
+} checks[] = {{"store", check_store, true},
+              {"durability", check_durability, true},
+              {"schema", check_schema, true},
+              {"clock", check_clock, true},
+              {"secrets", check_secrets},
+              {"scanners", check_scanners, true},
+              {"leases", check_leases, true},
+              {"cancels", check_cancels},
+              {"lanes", check_lanes},
+              {"workers", check_workers},
+              {"limits", check_limits},
+              {"rows", check_rows},
               {"submissions", check_submissions},
-              {"zones", check_zones},       {"tasks", check_tasks},
-              {"events", check_events},     {"stuck", check_stuck},
-              {"settings", check_settings}, {"shards", check_shards}};
+              {"zones", check_zones},
+              {"tasks", check_tasks},
+              {"events", check_events},
+              {"stuck", check_stuck},
+              {"settings", check_settings},
+              {"shards", check_shards}};
 
 /* Returns false if the check could not be made. */
 static bool run_check(struct doctor *d, const struct check *check) {
   struct ff_error why;
-  if (check->look(d, &why) == FF_OK) return true;
+  d->pages = 0;
+  d->is_partial = false;
+  enum ff_rc rc = check->look(d, &why);
+  if (rc == FF_OK && d->is_partial)
+    d->check->detail = arena_printf(d->arena, TEXT_FMT "; there are too many to check them all",
+                                    TEXT_ARG(d->check->detail));
+  if (rc == FF_OK) return true;
   SAY(d, fail, "%s: %s", ff_code_name(why.code), why.detail);
   return false;
 }

@@ -24,7 +24,7 @@ static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, 
   do {
     while (row->ahead && row->ahead(e, args)) {
     }
-    if (row->direct) rc = audit_run_direct(e, op, args, result, error);
+    if (composite_runs_direct(row, args)) rc = audit_run_direct(e, op, args, result, error);
     else rc = read_call(e, op, args, result, error);
   } while (rc == FF_MISS && row->ahead);
   gate_leave(e);
@@ -126,7 +126,8 @@ static void run_deferred(struct engine *e, struct call *c) {
     return;
   }
   if (c->work) c->work(c->user);
-  else if (row->direct) c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
+  else if (composite_runs_direct(row, c->args))
+    c->rc = audit_run_direct(e, c->op, c->args, c->out, &c->error);
   else c->rc = read_call(e, c->op, c->args, c->out, &c->error);
   if (c->rc == FF_MISS && row->ahead) {
     call_defer(e, c);

@@ -25,6 +25,7 @@ struct composite {
   composite_build_fn *build;
   composite_finish_fn *finish;
   composite_direct_fn *direct; /* instead of both */
+  bool (*is_direct)(const void *args); /* if set, `direct` runs only these calls of a read */
   /* Runs before `direct`, and again while it returns true. Other calls are served in between. If `direct`
    * then returns FF_MISS, the call starts again here. */
   bool (*ahead)(struct engine *, const void *args);
@@ -41,6 +42,10 @@ static inline bool composite_has_missed(const struct composite *row, const struc
                                         const void *result) {
   if (!row->has_missed || (rc != FF_OK && rc != FF_NOT_FOUND)) return false;
   return row->has_missed(e, op, args, rc == FF_OK ? result : NULL);
+}
+
+static inline bool composite_runs_direct(const struct composite *row, const void *args) {
+  return row->direct && (!row->is_direct || row->is_direct(args));
 }
 
 #endif

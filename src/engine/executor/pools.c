@@ -39,13 +39,15 @@ static const bool is_point_read[OP_CALL_COUNT] = {
     [OP_read_total_attempt_count] = true,
     [OP_read_waitpoint_token] = true,
     [OP_resolve_execution_flow_id] = true,
+    [OP_resolve_run] = true,
     [OP_server_time_ms] = true,
     [OP_worker_run_history] = true,
     [OP_worker_steps] = true,
 };
 
-static enum call_class class_of(const struct engine *e, enum op_id op) {
-  if (executor_of(e)->composites[op].direct) return CALLS_COMPOSITES;
+static enum call_class class_of(const struct engine *e, const struct call *call) {
+  enum op_id op = call->op;
+  if (composite_runs_direct(&executor_of(e)->composites[op], call->args)) return CALLS_COMPOSITES;
   if (op == OP_why) return CALLS_WHY;
   return is_point_read[op] || wait_is_read(op) ? CALLS_POINT_READS : CALLS_QUERIES;
 }
@@ -60,7 +62,7 @@ static void finish_read(struct engine *e, const struct read *read) {
     return;
   }
   const struct composite *row = &executor_of(e)->composites[c->op];
-  if (c->rc == FF_OK && row->has_missed && row->has_missed(e, c->op, c->args, read->result)) {
+  if (composite_has_missed(row, e, c->op, c->args, c->rc, read->result)) {
     c->alone = true;
     call_defer(e, c);
     return;
@@ -132,7 +134,7 @@ static bool wake_idle_thread(struct call_pool *pool) {
 }
 
 bool call_pools_offer(struct engine *e, struct call *call) {
-  enum call_class call_class = call->alone ? CALLS_COMPOSITES : class_of(e, call->op);
+  enum call_class call_class = call->alone ? CALLS_COMPOSITES : class_of(e, call);
   struct call_pool *pool = &executor_of(e)->pools[call_class];
   if (!wake_idle_thread(pool) && pool->thread_count < limits[call_class].threads) {
     struct pool_thread *t = &pool->threads[pool->thread_count];

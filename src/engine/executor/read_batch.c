@@ -56,6 +56,7 @@ static uint32_t merge_scan(struct read_loads *all, const struct record_scan *sca
     if (other->index == scan->index && other->after == scan->after &&
         other->listing == scan->listing && other->backwards == scan->backwards &&
         other->limit == scan->limit && other->keys_only == scan->keys_only &&
+        other->may_skip_unfinished == scan->may_skip_unfinished &&
         record_equal(index_infos[scan->index].kind, other->from, scan->from))
       return i;
   }

@@ -270,21 +270,23 @@ static enum ff_rc look_up(struct engine *e, const struct question *q, const stru
   return rc;
 }
 
+static struct search_query query_of(const struct question *q) {
+  return (struct search_query){buffer_text(&q->words), {q->id, q->id_len}};
+}
+
 static enum ff_rc find_page(struct engine *e, const struct question *q, struct answer *a,
                             struct ff_error *error) {
   struct search_file *file = modules_of(e)->search->follower.file;
   struct search_hit *hits = ARENA_ARRAY(&a->arena, struct search_hit, CHUNK);
   a->items = ARENA_ARRAY(&a->arena, struct ff_execution, q->limit);
   a->place = q->before;
+  struct search_query query = query_of(q);
   int64_t until_us = e->options.manual ? INT64_MAX : clock_monotonic_us() + LOOK_US;
   while (!a->over && a->count < q->limit && clock_monotonic_us() < until_us) {
     uint32_t count, before = a->looked;
-    enum ff_rc rc =
-        q->id_len ? search_find_id(file, q->id, q->id_len, CHUNK, hits, &count, error)
-                  : search_find(file, buffer_text(&q->words), a->place, CHUNK, hits, &count, error);
-    if (rc == FF_OK && count) rc = look_up(e, q, hits, count, a, error);
-    if (rc != FF_OK) return rc;
-    a->over = q->id_len || (count < CHUNK && a->looked - before == count);
+    TRY(search_find(file, &query, a->place, CHUNK, hits, &count, error));
+    if (count) TRY(look_up(e, q, hits, count, a, error));
+    a->over = count < CHUNK && a->looked - before == count;
   }
   return FF_OK;
 }
@@ -296,8 +298,9 @@ static enum ff_rc try_id_tail(struct engine *e, struct question *q, struct ff_er
   uint32_t count = 0;
   buffer_init(&mark);
   words_mark(WORDS_ID_TAIL, text_of((const char *)q->id, ID_TAIL_BYTES), &mark);
-  enum ff_rc rc = search_find(modules_of(e)->search->follower.file, buffer_text(&mark), INT64_MAX,
-                              1, &hit, &count, error);
+  enum ff_rc rc =
+      search_find(modules_of(e)->search->follower.file, &(struct search_query){buffer_text(&mark)},
+                  INT64_MAX, 1, &hit, &count, error);
   if (count) {
     buffer_clear(&q->words);
     buffer_append_text(&q->words, buffer_text(&mark));
@@ -306,17 +309,26 @@ static enum ff_rc try_id_tail(struct engine *e, struct question *q, struct ff_er
   return rc;
 }
 
-/* A number can be an ID prefix or a word, and matching IDs take precedence. If many IDs match, only the newest are
- * returned, and the user must type more digits to find the others. */
+/* A number can be an ID prefix or a word, and matching IDs take precedence. */
 static enum ff_rc choose_id_or_words(struct engine *e, struct question *q, struct ff_error *error) {
   struct search_hit hit;
   uint32_t count = 0;
+  struct search_query query = query_of(q);
   if (q->id_len)
-    TRY(search_find_id(modules_of(e)->search->follower.file, q->id, q->id_len, 1, &hit, &count,
-                       error));
+    TRY(search_find(modules_of(e)->search->follower.file, &query, INT64_MAX, 1, &hit, &count,
+                    error));
   if (!count && q->id_len == ID_TAIL_BYTES) TRY(try_id_tail(e, q, error));
   if (!count) q->id_len = 0;
   return FF_OK;
+}
+
+/* The lock is held. */
+static enum ff_rc prepare_question(struct engine *e, struct question *q, bool catches_up,
+                                   struct ff_error *error) {
+  const struct caller *caller = caller_swap(NULL); /* all callers share the index */
+  enum ff_rc rc = catches_up ? catch_up(e, error) : open_index(e, error);
+  caller_swap(caller);
+  return rc == FF_OK ? choose_id_or_words(e, q, error) : rc;
 }
 
 static enum ff_rc answer_words(struct engine *e, struct question *q, struct answer *a,
@@ -325,10 +337,7 @@ static enum ff_rc answer_words(struct engine *e, struct question *q, struct answ
   if (s->setting == OFF)
     return error_set(error, FF_CODE_unavailable, "search is disabled by FF_SEARCH=off");
   pthread_mutex_lock(&s->lock);
-  const struct caller *caller = caller_swap(NULL); /* all callers share the index */
-  enum ff_rc rc = catch_up(e, error);
-  caller_swap(caller);
-  if (rc == FF_OK) rc = choose_id_or_words(e, q, error);
+  enum ff_rc rc = prepare_question(e, q, true, error);
   if (rc == FF_OK) rc = find_page(e, q, a, error);
   a->view.behind_ms = (uint64_t)s->follower.behind_ms;
   a->view.payloads = s->setting == PAYLOADS;
@@ -371,6 +380,55 @@ enum ff_rc search_run(struct engine *e, const void *args, void *result, struct f
   return rc;
 }
 
+/* ---- candidates for a list of runs ---- */
+
+/* Lists order the runs of one millisecond differently, so the hits never end inside one. The lock is held. */
+static enum ff_rc collect_candidates(struct search_file *file, struct search_query query,
+                                     struct search_candidates *out, struct arena *arena,
+                                     struct ff_error *error) {
+  struct search_hit hits[CHUNK];
+  int64_t from = query.oldest_first ? search_place_of(out->from_ms) - 1
+                                    : search_place_of(add_saturating(out->from_ms, 1));
+  for (uint32_t count = CHUNK; count == CHUNK;) {
+    TRY(search_find(file, &query, from, CHUNK, hits, &count, error));
+    for (const struct search_hit *hit = hits; hit < hits + count; from = hit++->place) {
+      struct exec_id id = {hit->partition, hit->id};
+      out->next_ms = search_time_of(hit->place);
+      out->has_more = out->ids.count >= out->wanted && out->next_ms != search_time_of(from);
+      if (out->has_more) return FF_OK;
+      VEC_PUSH(arena, out->ids, id);
+    }
+  }
+  return FF_OK;
+}
+
+enum ff_rc search_find_candidates(struct engine *e, const struct ff_query_executions_args *filter,
+                                  struct search_candidates *out, struct arena *arena,
+                                  struct ff_error *error) {
+  struct search *s = modules_of(e)->search;
+  struct ff_search_args args = {.words = filter->search,
+                                .execution_kind = filter->execution_kind,
+                                .match = TEXT_LIT("prefix")};
+  if (text_equal_c(filter->status, "failed") || text_equal_c(filter->status, "cancelled"))
+    args.public_state = filter->status;
+  struct question q;
+  enum ff_rc rc = FF_OK;
+  out->searched = TEXT_LIT("keys");
+  if (read_question(&args, &q, NULL) == FF_OK && s->setting != OFF) {
+    pthread_mutex_lock(&s->lock);
+    rc = prepare_question(e, &q, out->catches_up, error);
+    struct search_query query = query_of(&q);
+    query.oldest_first = !filter->newest_first;
+    if (rc == FF_OK) rc = collect_candidates(s->follower.file, query, out, arena, error);
+    out->behind_ms = (uint64_t)s->follower.behind_ms;
+    pthread_mutex_unlock(&s->lock);
+    out->searched = s->setting == PAYLOADS ? TEXT_LIT("payloads") : TEXT_LIT("tags");
+    if (rc == FF_OK && !e->options.manual) start_thread(e);
+  }
+  buffer_fini(&q.words);
+  return rc;
+}
+
 /* ---- the thread ---- */
 
 static struct call *next_call(struct engine *e) {
@@ -385,7 +443,7 @@ static struct call *next_call(struct engine *e) {
 static void answer_calls(struct engine *e) {
   for (struct call *c; (c = next_call(e));) {
     caller_swap(c->caller);
-    c->rc = search_run(e, c->args, c->out, &c->error);
+    c->rc = executor_of(e)->composites[c->op].direct(e, c->args, c->out, &c->error);
     caller_swap(NULL);
     engine_lock(e);
     call_answered(e, c);
@@ -441,7 +499,9 @@ void search_start(struct engine *e) {
 
 bool search_takes(struct engine *e, struct call *c) {
   struct search *s = modules_of(e)->search;
-  if (e->options.manual) return false;
+  const void *filter =
+      c->op == OP_count_runs ? &((const struct ff_count_runs_args *)c->args)->filter : c->args;
+  if (e->options.manual || (c->op != OP_search && !search_is_needed(filter))) return false;
   start_thread(e);
   engine_lock(e);
   bool started = s->started;

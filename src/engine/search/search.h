@@ -3,6 +3,7 @@
  * hit is loaded from the store before it is returned, so results never show stale data.
  *
  *   search.c         the operation, and the thread that serves it and updates the index
+ *   search_runs.c    query_executions and count_runs with a `search`
  *   search_follow.c  copies changes from the store into the index
  *   search_words.c   splits strings into words
  */
@@ -10,6 +11,7 @@
 #define ENGINE_SEARCH_SEARCH_H
 
 #include "engine/executor/call.h"
+#include "op/tx/vec.h"
 #include "store/search_file.h"
 
 /* ---- search.c ---- */
@@ -27,6 +29,30 @@ void search_stop(struct engine *);
 /* Removes deleted runs from the index file beside a SQLite store, so that the file no longer holds their words.
  * Temporary indexes learn of an erasure from the event log. */
 enum ff_rc search_erase(struct engine *, struct ff_error *) MUST_USE;
+
+/* The runs that may contain the words of a filter, in its order. They haven't been loaded. */
+struct search_candidates {
+  int64_t from_ms; /* in: the creation time at which they start */
+  uint32_t wanted; /* in: there are more only to complete a millisecond */
+  bool catches_up; /* in: update the index first */
+  VEC(struct exec_id) ids;
+  bool has_more;
+  int64_t next_ms;        /* where the others start */
+  struct ff_str searched; /* as in the result of query_executions, like behind_ms */
+  uint64_t behind_ms;
+};
+enum ff_rc search_find_candidates(struct engine *, const struct ff_query_executions_args *,
+                                  struct search_candidates *, struct arena *, struct ff_error *)
+    MUST_USE;
+
+/* ---- search_runs.c ---- */
+
+/* Whether these arguments of query_executions need the index. */
+bool search_is_needed(const void *args);
+enum ff_rc search_list_runs(struct engine *, const void *args, void *result, struct ff_error *)
+    MUST_USE;
+enum ff_rc search_count_runs(struct engine *, const struct ff_count_runs_args *, void *result,
+                             struct ff_error *) MUST_USE;
 
 /* ---- search_words.c ---- */
 

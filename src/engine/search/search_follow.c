@@ -11,6 +11,7 @@
 #include "engine/search/search.h"
 #include "op/values/encrypted.h"
 #include "op/step/cause.h"
+#include "op/values/secret_tag.h"
 #include "store/calls.h"
 #include "store/log_cursor.h"
 
@@ -24,7 +25,6 @@ enum {
 };
 #define LATE_MS 2000 /* another engine's run may become visible this long after its creation time */
 #define PURGES_EACH_MS 5000
-#define SECRET_TAG "ff.secret"
 
 /* ---- positions ---- */
 
@@ -55,13 +55,6 @@ static enum ff_rc save_position(struct search_follower *f, struct ff_error *e) {
 static void start_over(struct search_follower *f) { memset(f->created, 0, sizeof f->created); }
 
 /* ---- documents ---- */
-
-static bool is_secret(struct ff_pairs tags) {
-  for (size_t i = 0; i < tags.count; i++)
-    if (text_equal_c(tags.items[i].key, SECRET_TAG))
-      return !text_equal_c(tags.items[i].value, "false");
-  return false;
-}
 
 /* Ciphertext would fill the index with random words. */
 static void put_unless_encrypted(struct ff_str text, struct buffer *out) {
@@ -109,7 +102,7 @@ static void write_doc(const struct search_follower *f, const struct execution *x
     words_fold(tags.items[i].key, out);
     words_fold(tags.items[i].value, out);
   }
-  if (!f->payloads || is_secret(tags)) return;
+  if (!f->payloads || tags_mark_secret(tags)) return;
   put_payload(input, out);
   put_payload(result, out);
 }

@@ -9,12 +9,18 @@
 
 /* The backlog consists of the runs in the first three places. */
 enum counted_place { RUN_IN_LINE, RUN_IN_TREE, RUN_PARKED, RUN_ACTIVE, RUN_HELD };
+#define PLACE_BIT(place) (UINT32_C(1) << (place))
+#define PLACES_OF_BACKLOG (PLACE_BIT(RUN_ACTIVE) - 1)
 
 /* One run, or several that the counts need not tell apart. */
 struct counted_runs {
   struct ff_str namespace_, task, lane_id, queue, required, throttled_by;
   uint8_t place, public_state, kind_offer;
   bool is_paused;
+  /* Only of held runs. `reason` and `wait_status` name their ranges in execution_held and execution_delayed. */
+  uint8_t status, reason, wait_status;
+  bool is_delayed;
+  struct ff_str error_type, message;
   uint32_t count, children;
   int64_t oldest_at, latest_at; /* when the runs entered their state */
   int64_t waits_since;          /* for a worker; 0 if none of the runs does */
@@ -22,8 +28,9 @@ struct counted_runs {
   struct uuid oldest_id;
 };
 
-/* Of runs in the backlog. */
 static inline enum ff_run_status counted_runs_status(const struct counted_runs *runs) {
+  if (runs->place == RUN_ACTIVE) return FF_run_status_running;
+  if (runs->place == RUN_HELD) return (enum ff_run_status)runs->status;
   if (runs->is_paused) return FF_run_status_paused;
   return runs->public_state == FF_public_state_rate_limited ? FF_run_status_throttled
                                                             : FF_run_status_queued;
@@ -60,11 +67,11 @@ struct find_held_runs_result {
   struct ff_strs tasks; /* with parked runs, if only_parked */
 };
 
-/* The latest count of the backlog. The groups have no namespace. */
+/* The latest counts of the unfinished runs. The groups have no namespace. */
 struct shared_backlog {
   const struct counted_runs *groups;
   uint32_t count;
-  bool is_known;
+  uint32_t known_places;  /* a bit for each place whose runs it has */
   bool omits_limit_keys; /* there were too many, so throttled_by may lack the key */
 };
 
@@ -74,7 +81,7 @@ struct count_runs_shared_args {
 };
 struct count_runs_shared_result {
   struct ff_count_runs_result counts;
-  bool needs_backlog; /* the backlog is too large to count by loading it */
+  uint32_t needed_places; /* a bit for each place that has too many runs to load */
 };
 struct count_stuck_runs_shared_args {
   struct ff_count_stuck_runs_args call;
@@ -83,7 +90,7 @@ struct count_stuck_runs_shared_args {
 };
 struct count_stuck_runs_shared_result {
   struct ff_count_stuck_runs_result counts;
-  bool needs_backlog;
+  uint32_t needed_places;
 };
 
 #endif

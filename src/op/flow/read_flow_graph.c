@@ -5,6 +5,7 @@
 #include "op/execution/read.h"
 #include "op/flow/edge.h"
 #include "op/flow/graph.h"
+#include "op/limit/run_status.h"
 
 #include "flowfabric/flow_read.h"
 
@@ -80,6 +81,7 @@ static enum ff_rc read_members(struct tx *tx, struct flow_id id, const struct gr
                                uint32_t *places, struct ff_read_flow_graph_result *r) {
   struct flow_member from = {.partition = id.partition, .flow_id = id.uuid};
   struct ff_drawn_member *members = ARENA_ARRAY(tx_arena(tx), struct ff_drawn_member, MEMBERS_MAX);
+  struct ff_str *statuses = ARENA_ARRAY(tx_arena(tx), struct ff_str, MEMBERS_MAX);
   uint32_t *levels = ARENA_ARRAY(tx_arena(tx), uint32_t, g->node_count + 1), count = 0;
   enum ff_rc worst = FF_OK;
   struct tx_scan scan;
@@ -97,12 +99,14 @@ static enum ff_rc read_members(struct tx *tx, struct flow_id id, const struct gr
         tx_get_execution(tx, &key, &x); /* requests all members before returning FF_MISS */
     if (rc == FF_MISS) worst = rc;
     const struct graph_node *node = graph_find(g, m->execution_id);
+    if (run_status_word(tx, x, &statuses[count]) == FF_MISS) worst = FF_MISS;
     view_member(tx, m, x, &members[count++]);
     if (!node) continue;
     members[count - 1].level = levels[node - g->nodes];
     places[node - g->nodes] = count;
   }
   r->members = (struct ff_drawn_members){members, count};
+  r->statuses = (struct ff_strs){statuses, count};
   return worst;
 }
 

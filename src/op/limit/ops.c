@@ -1,5 +1,5 @@
 /*
- * The operations on limits and shares: set_limit, delete_limit, list_limits, set_share and settle_limit.
+ * The operations on limits and shares: set_limit, delete_limit, set_share and settle_limit.
  */
 #include "op/limit/limit.h"
 
@@ -12,7 +12,7 @@
 #include "op/limit/undefined.h"
 #include "op/limit/window.h"
 
-enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000, KEYS_AT_ONCE = 256, CURSOR_MAX_BYTES = 256 };
+enum { KEYS_AT_ONCE = 256 };
 
 static struct named_limit limit_key(struct ff_str name) {
   return (struct named_limit){.name = name};
@@ -168,92 +168,6 @@ static enum ff_rc delete_run(struct tx *tx, const void *args, const void *prep, 
 }
 
 const struct op_code op_code_delete_limit = {0, delete_prepare, delete_declare, delete_run};
-
-/* ---- list_limits ---- */
-
-static enum ff_rc list_prepare(const struct op_config *config, const void *args, void *prep,
-                               struct arena *arena, struct ff_error *e) {
-  (void)config, (void)prep, (void)arena;
-  return text_check(((const struct ff_list_limits_args *)args)->cursor, "cursor", CURSOR_MAX_BYTES,
-                    e);
-}
-
-static uint32_t page_size(const struct ff_list_limits_args *a) {
-  return !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
-}
-
-static enum ff_rc list_open(struct tx *tx, const struct ff_list_limits_args *a,
-                            struct tx_scan *scan) {
-  struct named_limit from = limit_key(text_present(a->cursor) ? a->cursor : TEXT_LIT(""));
-  if (text_compare(from.name, TEXT_LIT(LIMIT_INTERNAL_END)) < 0)
-    from.name = TEXT_LIT(LIMIT_INTERNAL_END);
-  return tx_scan_open(tx, INDEX_limit_by_name, &from, true, page_size(a) + 1, scan);
-}
-
-/* Reports the first queue that the limit has closed. */
-static enum ff_rc view_waiting(struct tx *tx, const struct named_limit *l, struct ff_limit *out) {
-  struct tx_scan scan;
-  const void *record = NULL;
-  TRY(tx_scan_open(tx, INDEX_queue_closed, &(struct queue){.closed_by = l->name}, true, 1, &scan));
-  TRY(tx_scan_next(&scan, &record));
-  const struct queue *q = record;
-  if (!q || !text_equal(q->closed_by, l->name)) return FF_OK;
-  out->waiting_lane_id = q->lane_id;
-  if (place_share(q->place).len) out->waiting_share = place_share(q->place);
-  return FF_OK;
-}
-
-/* Reports the effective bounds, which a key may inherit from `name:*`. */
-static enum ff_rc view(struct tx *tx, const struct named_limit *l, struct ff_limit *out) {
-  const struct named_limit *own, *found = NULL;
-  TRY(limit_find(tx, l->name, &own, &found));
-  const struct named_limit *bounds = found ? found : l;
-  *out = (struct ff_limit){.limit = l->name,
-                           .defined = found != NULL,
-                           .inherited = found && found != own,
-                           .per = windows_print(bounds->per, tx_arena(tx)),
-                           .running = l->running,
-                           .open = l->open,
-                           .waits = l->closes,
-                           .room_at = l->closes ? l->next_due_at : 0};
-  if (l->closes && l->permits.len) /* home is also due for other reasons */
-    out->room_at = windows_free_at(bounds->per, l->starts, tx_now(tx), 0);
-  if (bounds->max_running > 0) out->max_running = (uint32_t)bounds->max_running;
-  if (bounds->max_open > 0) out->max_open = (uint32_t)bounds->max_open;
-  if (!found && limit_base(l->name).len == l->name.len) { /* it counts all keys of a name */
-    TRY(limit_find(tx, arena_printf(tx_arena(tx), TEXT_FMT ":*", TEXT_ARG(l->name)), &own, &found));
-    out->defined = found != NULL;
-    if (!found) TRY(limit_awaits_definition(tx, l->name, &out->waits));
-  }
-  return l->closes ? view_waiting(tx, l, out) : FF_OK;
-}
-
-static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, void *result,
-                           struct ff_error *e) {
-  const struct ff_list_limits_args *a = args;
-  struct ff_list_limits_result *r = result;
-  struct tx_scan scan;
-  (void)prep, (void)e;
-  TRY(list_open(tx, a, &scan));
-  struct ff_limit *page = ARENA_ARRAY(tx_arena(tx), struct ff_limit, page_size(a));
-  size_t count = 0;
-  enum ff_rc worst = FF_OK;
-  for (;;) {
-    const void *record = NULL;
-    TRY(tx_scan_next(&scan, &record));
-    if (!record) break;
-    if (((const struct named_limit *)record)->defined_at && !limit_is_bounded(record)) continue;
-    if (count == page_size(a)) {
-      if (worst == FF_OK) r->next_cursor = page[count - 1].limit;
-      break;
-    }
-    tx_note(view(tx, record, &page[count++]), &worst);
-  }
-  r->limits = (struct ff_limits){page, count};
-  return worst;
-}
-
-const struct op_code op_code_list_limits = {0, list_prepare, NULL, list_run};
 
 /* ---- set_share ---- */
 

@@ -22,6 +22,15 @@ enum ff_rc run_status(struct tx *tx, const struct execution *x, uint8_t *status)
   return worst;
 }
 
+enum ff_rc run_status_word(struct tx *tx, const struct execution *x, struct ff_str *word) {
+  uint8_t status;
+  *word = TEXT_LIT("");
+  if (!x || x->erasing) return FF_OK;
+  enum ff_rc rc = run_status(tx, x, &status);
+  *word = ff_text(ff_word(FF_WORD_run_status, status));
+  return rc;
+}
+
 enum ff_rc run_queue(struct tx *tx, const struct execution *x, struct ff_str *queue) {
   const struct registered_task *task = NULL;
   *queue = execution_queue(x);

@@ -2,8 +2,8 @@
  * count_runs: counts the runs that match a filter, from a bounded number of rows.
  *
  * It first walks the filter's own indexes, which is exact if few runs match. Otherwise it also reads the head of the
- * index range of each status, so that a common status cannot hide a rare one. If a part of the backlog is too long for
- * that, the shared count takes its place (doc/internals/counting.md).
+ * index range of each status, so that a common status cannot hide a rare one. If a range of unfinished runs is too long
+ * for that, the shared count takes its place (doc/internals/counting.md).
  */
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
@@ -40,10 +40,14 @@ struct count {
   uint32_t partial; /* a bit for each status that has unread rows */
   enum ff_rc worst;
 
-  const struct shared_backlog *backlog; /* NULL if it isn't known */
-  uint32_t unread_places;          /* a bit for each place of the backlog that has unread rows */
-  struct ff_str first_unread_lane; /* of RUN_IN_LINE */
-  VEC(struct ff_str) later_read_lanes; /* those that have no unread rows */
+  const struct execution *last_failure; /* the last one counted, if another page follows */
+
+  struct shared_backlog backlog;
+  uint32_t unread_places; /* a bit for each place of unfinished runs that has unread rows */
+  uint32_t unread_reasons, unread_waits; /* the same for the ranges of held and of delayed runs */
+  uint32_t unread_statuses;              /* that occur in those ranges, or among running runs */
+  struct ff_str first_unread_lane;       /* of RUN_IN_LINE */
+  VEC(struct ff_str) later_read_lanes;   /* those that have no unread rows */
 };
 
 /* ---- finding rows ---- */
@@ -57,6 +61,22 @@ struct range_head {
   bool before_due; /* read backwards from `from.next_due_at` */
 };
 
+static bool has_index(const struct ff_query_executions_args *a) {
+  return a->execution_kind.len || a->lane_id.len || a->queue.len || a->namespace_.len ||
+         a->tags.count || a->tag_key.len || a->idempotency_key.len || a->search.len ||
+         a->search_hits.count || a->id_prefix.len || a->flow_id.len ||
+         (a->parent.len && !text_equal_c(a->parent, "none"));
+}
+
+/* Such a count reads one range of execution_failures, in which a cursor is a position. */
+static bool counts_in_pages(const struct ff_query_executions_args *a) {
+  static const char *const statuses[] = {"failed", "failed,not_dismissed", "timed_out",
+                                         "timed_out,not_dismissed"};
+  for (size_t i = 0; i < ARRAY_LEN(statuses); i++)
+    if (text_equal_c(a->status, statuses[i])) return a->ended_from && !has_index(a);
+  return false;
+}
+
 static bool is_past_filter(const struct count *c, const struct range_head *r,
                            const struct execution *x) {
   return (r->by_creation && x->created_at < c->filter->created_from) ||
@@ -64,11 +84,27 @@ static bool is_past_filter(const struct count *c, const struct range_head *r,
          (r->in_one_lane && !text_equal(x->lane_id, r->from.lane_id));
 }
 
-/* *unread is the first row that was left out, or NULL. The statuses that occur in such a range count as partial. */
+/* `statuses` and `places` are those of the rows that were read, including the first one that was left out. */
+static void note_unread(struct count *c, const struct range_head *r, uint32_t statuses,
+                        uint32_t places) {
+  if (r->from.lifecycle_phase == FF_lifecycle_phase_terminal) {
+    c->partial |= STATUS_BIT(completed);
+  } else if (r->from.terminal_outcome) {
+    c->partial |= statuses;
+  } else {
+    c->unread_places |= places;
+    c->unread_statuses |= statuses;
+    if (r->index == INDEX_execution_delayed) c->unread_waits |= 1U << r->from.wait_status;
+    else if (places & PLACE_BIT(RUN_HELD)) c->unread_reasons |= 1U << r->from.blocking_reason;
+  }
+}
+
+/* *unread is the first row that was left out, or NULL. */
 static enum ff_rc read_range(struct count *c, const struct range_head *r,
                              const struct execution **unread) {
   bool after = r->in_one_lane || r->before_due || r->from.created_at || r->from.completed_at;
-  uint32_t statuses = 0;
+  const struct execution *previous = NULL;
+  uint32_t statuses = 0, places = 0;
   struct tx_scan scan;
   *unread = NULL;
   TRY((r->by_creation || r->by_finish || r->before_due ? tx_scan_open_backwards : tx_scan_open)(
@@ -82,13 +118,14 @@ static enum ff_rc read_range(struct count *c, const struct range_head *r,
     if (!x || is_past_filter(c, r, x)) return FF_OK;
     tx_note(run_status(c->tx, x, &status), &c->worst);
     if (run_place_of(x) > RUN_PARKED) statuses |= UINT32_C(1) << status;
+    places |= PLACE_BIT(run_place_of(x));
     if (seen == r->most) {
-      bool all_finished = r->from.lifecycle_phase == FF_lifecycle_phase_terminal;
-      if (run_place_of(x) <= RUN_PARKED) c->unread_places |= UINT32_C(1) << run_place_of(x);
-      c->partial |= all_finished ? STATUS_BIT(completed) : statuses;
+      note_unread(c, r, statuses, places);
+      if (counts_in_pages(c->filter)) c->last_failure = previous;
       *unread = x;
       return FF_OK;
     }
+    previous = x;
     tx_note(query_matches(c->tx, c->filter, c->prep, x, &match, c->e), &c->worst);
     if (match) c->rows[c->row_count++] = x;
   }
@@ -99,6 +136,11 @@ static const struct execution *add_range(struct count *c, struct range_head r) {
   if (!r.most) r.most = c->range_rows;
   if (r.by_creation) r.from.created_at = c->filter->created_to;
   if (r.by_finish) r.from.completed_at = c->filter->ended_to;
+  if (r.by_finish && c->filter->cursor.len) {
+    r.from.completed_at = c->prep->start_at;
+    r.from.partition = c->prep->start.partition;
+    r.from.id = c->prep->start.uuid;
+  }
   tx_note(read_range(c, &r, &unread), &c->worst);
   return unread;
 }
@@ -130,6 +172,13 @@ static void add_ready(struct count *c) {
   tx_note(add_later_lanes(c, unread->lane_id), &c->worst);
 }
 
+/* Such runs are read from execution_delayed, which separates their statuses. */
+static bool is_delay_reason(unsigned reason) {
+  return reason == FF_blocking_reason_waiting_for_retry_backoff ||
+         reason == FF_blocking_reason_waiting_for_resume_delay ||
+         reason == FF_blocking_reason_waiting_for_delay;
+}
+
 static void add_unfinished(struct count *c) {
   const struct execution active = {.lifecycle_phase = FF_lifecycle_phase_active};
   if (c->statuses & STATUS_BIT(running)) {
@@ -144,10 +193,7 @@ static void add_unfinished(struct count *c) {
                  INDEX_execution_delayed, {.wait_status = (uint8_t)status}, .by_creation = true});
   for (unsigned reason = FF_blocking_reason_waiting_for_worker + 1;
        reason < FF_blocking_reason_COUNT; reason++) {
-    bool delayed = reason == FF_blocking_reason_waiting_for_retry_backoff ||
-                   reason == FF_blocking_reason_waiting_for_resume_delay ||
-                   reason == FF_blocking_reason_waiting_for_delay;
-    if (delayed) continue;
+    if (is_delay_reason(reason)) continue;
     add_range(c,
               (struct range_head){
                   INDEX_execution_held, {.blocking_reason = (uint8_t)reason}, .by_creation = true});
@@ -188,19 +234,13 @@ static void add_finished(struct count *c) {
   }
 }
 
-static bool has_index(const struct ff_query_executions_args *a, const struct query_prep *p) {
-  return a->execution_kind.len || a->lane_id.len || a->queue.len || a->namespace_.len ||
-         a->tags.count || a->tag_key.len || a->idempotency_key.len || a->search.len ||
-         a->id_prefix.len || p->by_flow || !uuid_is_nil(p->filter.parent.uuid);
-}
-
 static enum ff_rc find_rows(struct count *c) {
   struct query_prep *walk = arena_copy(tx_arena(c->tx), c->prep, sizeof *c->prep);
   const struct execution *last = NULL;
   struct read_page page;
-  if (!c->prep->filter.statuses || has_index(c->filter, c->prep)) {
-    bool loads_all =
-        c->filter->search.len || c->filter->id_prefix.len || !uuid_is_nil(walk->filter.parent.uuid);
+  if (!c->prep->filter.statuses || has_index(c->filter)) {
+    bool loads_all = c->filter->search.len || c->filter->search_hits.count ||
+                     c->filter->id_prefix.len || !uuid_is_nil(walk->filter.parent.uuid);
     walk->limit = walk->rows_max = loads_all ? QUERY_ROWS_MAX : WALK_ROWS;
     TRY(query_walk(c->tx, c->filter, walk, &page, &last, c->e));
     for (uint32_t i = 0; i < page.count; i++) c->rows[c->row_count++] = page.rows[i];
@@ -243,7 +283,7 @@ static enum ff_rc group_of(struct tx *tx, const struct execution *x, struct ff_r
     tx_note(run_throttled_by(tx, x, &g->throttled_by), &worst);
   if (errors >> g->status & 1) {
     g->error_type = run_error_type(x);
-    g->message = cause_applies(x) ? x->cause_message : error_summary(x->failure_reason);
+    g->message = run_error_summary(x);
   }
   g->oldest_at = g->latest_at = x->completed_at ? x->completed_at : x->last_transition_at;
   return worst;
@@ -288,9 +328,20 @@ static void add_group(struct count *c, struct group_list *list, const struct ff_
 
 /* ---- the backlog ---- */
 
-/* Whether the runs in that place and lane are taken from the shared count. */
-static bool is_shared(const struct count *c, unsigned place, struct ff_str lane_id) {
-  if (!c->backlog || !(c->unread_places >> place & 1)) return false;
+/* A delayed run can be in two ranges. It has been loaded if one of them was read to its end. */
+static bool is_in_unread_range(const struct count *c, const struct counted_runs *runs) {
+  bool is_unread_by_reason = c->unread_reasons >> runs->reason & 1;
+  if (!runs->is_delayed) return is_unread_by_reason;
+  return c->unread_waits >> runs->wait_status & 1 &&
+         (is_unread_by_reason || is_delay_reason(runs->reason));
+}
+
+/* Whether these runs are taken from the shared count. */
+static bool is_shared(const struct count *c, const struct counted_runs *runs) {
+  unsigned place = runs->place;
+  struct ff_str lane_id = runs->lane_id;
+  if (!(c->backlog.known_places & c->unread_places & PLACE_BIT(place))) return false;
+  if (place == RUN_HELD) return is_in_unread_range(c, runs);
   if (place != RUN_IN_LINE) return true;
   for (uint32_t i = 0; i < c->later_read_lanes.count; i++)
     if (text_equal(c->later_read_lanes.items[i], lane_id)) return false;
@@ -309,34 +360,43 @@ static void add_shared_runs(struct count *c, struct group_list *list,
       .lane_id = runs->lane_id, .execution_kind = runs->task, .kind_offer = runs->kind_offer};
   struct ff_run_group g = {.task = runs->task,
                            .queue = runs->queue,
+                           .error_type = runs->error_type,
+                           .message = runs->message,
                            .count = runs->count,
                            .children = runs->children,
                            .oldest_at = runs->oldest_at,
                            .latest_at = runs->latest_at};
   struct counted_runs now = *runs;
-  if (!is_shared(c, runs->place, runs->lane_id) || !is_selected(f->execution_kind, runs->task) ||
+  if (!is_shared(c, runs) || !is_selected(f->execution_kind, runs->task) ||
       !is_selected(f->lane_id, runs->lane_id) || !is_selected(f->queue, runs->queue) ||
       !(c->prep->states >> runs->public_state & 1))
     return;
-  if (runs->place != RUN_PARKED) tx_note(run_is_paused(c->tx, &key, &now.is_paused), &c->worst);
+  if (runs->place < RUN_PARKED) tx_note(run_is_paused(c->tx, &key, &now.is_paused), &c->worst);
   g.status = (uint8_t)counted_runs_status(&now);
   if (g.status == FF_run_status_throttled) g.throttled_by = runs->throttled_by;
   if (f->throttled_by.len && !text_equal(f->throttled_by, g.throttled_by)) return;
   if (c->statuses >> g.status & 1) add_group(c, list, &g);
 }
 
+/* A pause or a limit changes the status of ready runs without any having arrived. */
+static bool is_like(const struct ff_run_group *a, const struct ff_run_group *b) {
+  bool are_ready = STATUSES_READY >> a->status & STATUSES_READY >> b->status & 1;
+  return (are_ready || a->status == b->status) && text_equal(a->task, b->task) &&
+         text_equal(a->queue, b->queue);
+}
+
 static uint64_t count_like(const struct group_list *list, const struct ff_run_group *like) {
   uint64_t runs = 0;
   for (const struct ff_run_group *g = list->items; g < list->items + list->count; g++)
-    if (text_equal(g->task, like->task) && text_equal(g->queue, like->queue)) runs += g->count;
+    if (is_like(g, like)) runs += g->count;
   return runs;
 }
 
 /* If more runs of a task and queue were just loaded than the shared count has, they arrived after that count. */
 static void add_backlog(struct count *c, struct group_list *all, const struct group_list *loaded) {
   struct group_list shared = new_group_list(c);
-  for (uint32_t i = 0; i < c->backlog->count; i++)
-    add_shared_runs(c, &shared, &c->backlog->groups[i]);
+  for (uint32_t i = 0; i < c->backlog.count; i++)
+    add_shared_runs(c, &shared, &c->backlog.groups[i]);
   for (const struct ff_run_group *g = shared.items; g < shared.items + shared.count; g++)
     if (count_like(&shared, g) >= count_like(loaded, g)) add_group(c, all, g);
   for (const struct ff_run_group *g = loaded->items; g < loaded->items + loaded->count; g++) {
@@ -347,43 +407,68 @@ static void add_backlog(struct count *c, struct group_list *all, const struct gr
   }
 }
 
-/* The unread runs can have statuses that the loaded runs don't have. */
-static void mark_backlog_partial(struct count *c) {
+/* Marks what neither the ranges nor the shared count have covered. Unread ready runs can have statuses that the loaded
+ * ones don't have. */
+static void mark_unknown_places(struct count *c) {
+  uint32_t unknown = c->unread_places & ~c->backlog.known_places;
   bool has_pause = true;
-  if (!(c->unread_places >> RUN_PARKED & 1)) tx_note(pause_may_exist(c->tx, &has_pause), &c->worst);
+  if (unknown & PLACE_BIT(RUN_HELD)) c->partial |= c->unread_statuses;
+  if (unknown & PLACE_BIT(RUN_ACTIVE)) c->partial |= STATUS_BIT(running);
+  if (!(unknown & PLACES_OF_BACKLOG)) return;
+  if (!(unknown & PLACE_BIT(RUN_PARKED))) tx_note(pause_may_exist(c->tx, &has_pause), &c->worst);
   c->partial |= STATUS_BIT(queued) | (has_pause ? STATUS_BIT(paused) : 0);
-  if (c->unread_places >> RUN_IN_TREE & 1) c->partial |= STATUS_BIT(throttled);
+  if (unknown & PLACE_BIT(RUN_IN_TREE)) c->partial |= STATUS_BIT(throttled);
+}
+
+/* The unread places whose runs can have a selected status. */
+static uint32_t find_needed_places(const struct count *c) {
+  uint32_t places = c->unread_places;
+  if (!(c->statuses & STATUSES_READY)) places &= ~PLACES_OF_BACKLOG;
+  if (!(c->statuses & c->unread_statuses)) places &= ~PLACE_BIT(RUN_HELD);
+  return places;
 }
 
 /* ---- the result ---- */
 
 static struct group_list collect_groups(struct count *c) {
-  struct group_list all = new_group_list(c), loaded = c->backlog ? new_group_list(c) : all;
+  bool shares = c->unread_places & c->backlog.known_places;
+  struct group_list all = new_group_list(c), loaded = shares ? new_group_list(c) : all;
   qsort(c->rows, c->row_count, sizeof *c->rows, compare_rows);
   for (uint32_t i = 0; i < c->row_count; i++) {
     const struct execution *x = c->rows[i];
     struct ff_run_group one;
     if (i && x == c->rows[i - 1]) continue;
     tx_note(group_of(c->tx, x, &one), &c->worst);
-    add_group(c, is_shared(c, run_place_of(x), x->lane_id) ? &loaded : &all, &one);
+    struct counted_runs where = run_position_of(x);
+    bool is_finished = x->lifecycle_phase == FF_lifecycle_phase_terminal;
+    add_group(c, !is_finished && is_shared(c, &where) ? &loaded : &all, &one);
   }
-  if (c->unread_places && c->backlog) add_backlog(c, &all, &loaded);
-  else if (c->unread_places) mark_backlog_partial(c);
+  if (shares) add_backlog(c, &all, &loaded);
+  mark_unknown_places(c);
   return all;
 }
 
-static enum ff_rc group_rows(struct count *c, struct ff_count_runs_result *r) {
-  struct ff_str *more = ARENA_ARRAY(tx_arena(c->tx), struct ff_str, FF_run_status_COUNT);
-  struct group_list all = collect_groups(c);
-  struct ff_run_group *groups = all.items;
-  size_t count = all.count;
-  for (size_t i = 0; i < count; i++) groups[i].more = c->partial >> groups[i].status & 1;
-  qsort(groups, count, sizeof *groups, compare_sizes);
-  r->groups = (struct ff_run_groups){groups, count};
-  r->more.items = more;
+void count_mark_partial(struct ff_count_runs_result *r, uint32_t statuses, struct arena *arena) {
+  struct ff_str *more = ARENA_ARRAY(arena, struct ff_str, FF_run_status_COUNT);
+  struct ff_run_group *groups = ARENA_ARRAY(arena, struct ff_run_group, r->groups.count + 1);
+  for (size_t i = 0; i < r->groups.count; i++) {
+    groups[i] = r->groups.items[i];
+    groups[i].more = statuses >> groups[i].status & 1;
+  }
+  r->groups.items = groups;
+  r->more = (struct ff_strs){more, 0};
   for (int status = 1; status < FF_run_status_COUNT; status++)
-    if ((c->partial & c->statuses) >> status & 1)
+    if (statuses >> status & 1)
       more[r->more.count++] = ff_text(ff_word(FF_WORD_run_status, status));
+}
+
+static enum ff_rc group_rows(struct count *c, struct ff_count_runs_result *r) {
+  struct group_list all = collect_groups(c);
+  qsort(all.items, all.count, sizeof *all.items, compare_sizes);
+  r->groups = (struct ff_run_groups){all.items, all.count};
+  count_mark_partial(r, c->partial & c->statuses, tx_arena(c->tx));
+  if (c->last_failure)
+    r->next_cursor = query_cursor(c->last_failure->completed_at, c->last_failure, tx_arena(c->tx));
   return c->worst;
 }
 
@@ -391,7 +476,7 @@ static enum ff_rc group_rows(struct count *c, struct ff_count_runs_result *r) {
 
 static struct ff_query_executions_args filter_of(const void *args) {
   struct ff_query_executions_args filter = ((const struct ff_count_runs_args *)args)->filter;
-  filter.cursor = (struct ff_str){NULL, 0};
+  if (!counts_in_pages(&filter)) filter.cursor = (struct ff_str){NULL, 0};
   filter.newest_first = true;
   return filter;
 }
@@ -399,6 +484,7 @@ static struct ff_query_executions_args filter_of(const void *args) {
 static enum ff_rc prepare(const struct op_config *config, const void *args, void *prep,
                           struct arena *arena, struct ff_error *e) {
   struct ff_query_executions_args filter = filter_of(args);
+  if (filter.cursor.len) filter.created_to = 0; /* it would replace the cursor */
   return op_infos[OP_query_executions].code->prepare(config, &filter, prep, arena, e);
 }
 
@@ -407,8 +493,8 @@ bool count_can_share(const struct ff_count_runs_args *args) {
   return (!a->limit || a->limit >= SHARED_ROWS_MIN) && !text_present(a->namespace_) &&
          !text_present(a->tag_key) && !a->tags.count && !text_present(a->flow_id) &&
          !text_present(a->parent) && !a->idempotency_key.len && !a->error_type.len &&
-         !a->id_prefix.len && !a->search.len && !a->search_hits.count && !a->created_from &&
-         !a->created_to && !a->ended_from && !a->ended_to;
+         !a->worker.len && !a->id_prefix.len && !a->search.len && !a->search_hits.count &&
+         !a->created_from && !a->created_to && !a->ended_from && !a->ended_to;
 }
 
 static enum ff_rc count_shared(struct tx *tx, const void *args, const void *prep, void *result,
@@ -419,13 +505,13 @@ static enum ff_rc count_shared(struct tx *tx, const void *args, const void *prep
   struct count c = {.tx = tx, .filter = &filter, .prep = prep, .e = e};
   bool can_share =
       !c.prep->filter.only_dismissed && !(filter.throttled_by.len && backlog->omits_limit_keys);
-  c.backlog = can_share && backlog->is_known ? backlog : NULL;
+  if (can_share) c.backlog = *backlog;
   c.statuses = c.prep->filter.statuses ? c.prep->filter.statuses : UINT32_MAX;
   c.range_rows = filter.limit ? filter.limit : RANGE_ROWS;
   if (c.range_rows > RANGE_ROWS_MAX) c.range_rows = RANGE_ROWS_MAX;
   c.rows = arena_alloc(tx_arena(tx), ROWS_MAX * sizeof *c.rows);
   TRY(find_rows(&c));
-  out->needs_backlog = can_share && c.unread_places && c.statuses & STATUSES_READY;
+  out->needed_places = can_share ? find_needed_places(&c) : 0;
   return group_rows(&c, &out->counts);
 }
 
@@ -437,6 +523,7 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
   TRY(count_shared(tx, &alone, prep, &found, e));
   out->groups = found.counts.groups;
   out->more = found.counts.more;
+  out->next_cursor = found.counts.next_cursor;
   return FF_OK;
 }
 

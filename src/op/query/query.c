@@ -31,13 +31,13 @@ static enum ff_rc parse_states(struct ff_str words, uint32_t *states, struct ff_
   return FF_OK;
 }
 
-static struct ff_str cursor_text(const struct execution *x, struct arena *arena) {
+struct ff_str query_cursor(int64_t at, const struct execution *x, struct arena *arena) {
   struct ff_id id;
   exec_id_format(execution_id_of(x), &id);
-  return arena_printf(arena, "%lld:%s", (long long)x->created_at, id.text);
+  return arena_printf(arena, "%lld:%s", (long long)at, id.text);
 }
 
-/* `<created_at>:<execution id>`, exactly as cursor_text writes it. */
+/* `<created_at>:<execution id>`, exactly as query_cursor writes it. */
 static bool parse_cursor(struct ff_str cursor, uint32_t partitions, struct query_prep *p) {
   const char *colon = memchr(cursor.ptr, ':', cursor.len);
   if (!colon) return false;
@@ -95,8 +95,9 @@ static enum ff_rc query_prepare(const struct op_config *config, const void *args
   if (p->by_flow) TRY(uuid_parse_field(a->flow_id, "flow_id", &p->flow.uuid, e));
   p->flow.partition = partition_of_uuid(p->flow.uuid, config->flow_partitions);
   p->rows_max = QUERY_ROWS_MAX;
-  p->limit =
-      a->limit == 0 ? QUERY_PAGE_DEFAULT : a->limit < QUERY_PAGE_MAX ? a->limit : QUERY_PAGE_MAX;
+  p->limit = a->limit == 0               ? QUERY_PAGE_DEFAULT
+             : a->limit < QUERY_PAGE_MAX ? a->limit
+                                         : QUERY_PAGE_MAX;
   p->newest_first = a->newest_first;
   return parse_start(a, config->flow_partitions, p, e);
 }
@@ -112,7 +113,7 @@ static enum ff_rc query_run(struct tx *tx, const void *args, const void *prep, v
   /* Return a short page with a cursor before the read runs out of round trips. */
   if (tx->overlay->round > LONG_WALK_ROUNDS_MAX) p->rows_max = QUERY_ROWS_SHORT;
   TRY(query_walk(tx, args, p, &page, &last, e));
-  if (last) r->next_cursor = cursor_text(last, tx_arena(tx));
+  if (last) r->next_cursor = query_cursor(last->created_at, last, tx_arena(tx));
   enum ff_rc worst = read_page_view(tx, &page, &r->executions, e);
   if (((const struct ff_query_executions_args *)args)->with_details)
     tx_note(run_view_page(tx, &page, &r->details), &worst);

@@ -21,6 +21,7 @@ struct query_prep {
   bool newest_first;
   bool skips_ready; /* no ready run can match, so the indexes of held runs have every match */
   bool walks_ready; /* the indexes of ready runs are one of the ways */
+  bool walks_finished; /* the scan that skips unfinished runs is one of the ways */
   uint64_t queue_parts; /* from queue_find_kind_parts; if set, they are one of the ways */
   bool after; /* start strictly behind (start_at, start), in the direction of the walk */
   int64_t start_at;
@@ -32,6 +33,13 @@ void query_declare(struct declare *, const void *args, const void *prep);
 enum ff_rc query_walk(struct tx *, const struct ff_query_executions_args *,
                       const struct query_prep *, struct read_page *page,
                       const struct execution **last, struct ff_error *) MUST_USE;
+
+/* match.c */
+bool query_is_created_within(const struct ff_query_executions_args *, const struct execution *);
+/* The filters that need no run_filter, except for the creation time. *guessed gets FF_MISS if *match is a guess. */
+enum ff_rc query_row_matches(struct tx *, const struct ff_query_executions_args *,
+                             const struct query_prep *, const struct execution *, bool *match,
+                             enum ff_rc *guessed, struct ff_error *) MUST_USE;
 /* Applies all filters except those of the shortlist. With FF_MISS, *match is a guess. */
 enum ff_rc query_matches(struct tx *, const struct ff_query_executions_args *,
                          const struct query_prep *, const struct execution *, bool *match,
@@ -46,8 +54,15 @@ enum ff_rc shortlist_load(struct tx *, const struct ff_query_executions_args *,
 
 /* queue_runs.c */
 enum counted_place run_place_of(const struct execution *);
+/* Only the fields that say in which index ranges the run is. */
+struct counted_runs run_position_of(const struct execution *);
+struct ff_str run_error_summary(const struct execution *);
 /* count.c. Whether the shared count of the backlog knows everything that the filter asks about. */
 bool count_can_share(const struct ff_count_runs_args *);
+/* Makes the counts of these statuses (a bit for each) the lower bounds of the result. */
+void count_mark_partial(struct ff_count_runs_result *, uint32_t statuses, struct arena *);
+/* query.c. A cursor is a time and the run's ID. */
+struct ff_str query_cursor(int64_t at, const struct execution *, struct arena *);
 
 /* queue_tasks.c. Sets a bit for each part of execution_created that can have runs of this queue
  * which are stored in `default`. The result is 0 if there are too many tasks to check. */

@@ -7,17 +7,46 @@
 #include "op/limit/run_status.h"
 #include "op/op.h"
 #include "op/query/query.h"
+#include "op/step/cause.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
 #include "op/tx/vec.h"
 
 enum { TASKS_EXPECTED = 64 };
 
+struct ff_str run_error_summary(const struct execution *x) {
+  return cause_applies(x) ? x->cause_message : error_summary(x->failure_reason);
+}
+
 enum counted_place run_place_of(const struct execution *x) {
   if (x->eligibility_state == FF_eligibility_state_eligible_now) return RUN_IN_LINE;
   if (x->eligibility_state == FF_eligibility_state_eligible_in_turn) return RUN_IN_TREE;
   if (x->lifecycle_phase == FF_lifecycle_phase_active && x->next_due_at) return RUN_ACTIVE;
   return x->task_hold == FF_task_hold_parked ? RUN_PARKED : RUN_HELD;
+}
+
+struct counted_runs run_position_of(const struct execution *x) {
+  return (struct counted_runs){
+      .lane_id = x->lane_id,
+      .place = (uint8_t)run_place_of(x),
+      .reason = x->blocking_reason,
+      .wait_status = x->wait_status,
+      .is_delayed = x->eligibility_state == FF_eligibility_state_not_eligible_until_time};
+}
+
+static enum ff_rc describe_held(struct tx *tx, const struct execution *x,
+                                struct counted_runs *out) {
+  struct counted_runs where = run_position_of(x);
+  out->status = (uint8_t)run_stored_status(x);
+  out->reason = where.reason;
+  out->wait_status = where.wait_status;
+  out->is_delayed = where.is_delayed;
+  if (out->status == FF_run_status_retrying) {
+    out->error_type = run_error_type(x);
+    out->message = run_error_summary(x);
+  }
+  return out->status == FF_run_status_throttled ? run_throttled_by(tx, x, &out->throttled_by)
+                                                : FF_OK;
 }
 
 /* A run that is parked until a suitable worker exists counts as waiting for a worker. */
@@ -35,7 +64,8 @@ static enum ff_rc describe_run(struct tx *tx, const struct execution *x, struct 
                                .oldest_partition = x->partition,
                                .oldest_id = x->id};
   enum ff_rc worst = queue_shown_state(tx, x, &out->public_state);
-  if (out->place != RUN_HELD) tx_note(run_queue(tx, x, &out->queue), &worst);
+  tx_note(run_queue(tx, x, &out->queue), &worst);
+  if (out->place == RUN_HELD) tx_note(describe_held(tx, x, out), &worst);
   if (out->place > RUN_PARKED) return worst;
   tx_note(run_is_paused(tx, x, &out->is_paused), &worst);
   if (out->public_state == FF_public_state_rate_limited)

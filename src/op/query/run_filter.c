@@ -51,6 +51,7 @@ enum ff_rc run_filter_parse(const struct op_config *config,
   if (text_present(a->queue)) TRY(lane_check(a->queue, "queue", e));
   TRY(text_check(a->error_type, "error_type", NAME_MAX_BYTES, e));
   TRY(text_check(a->throttled_by, "throttled_by", NAME_MAX_BYTES, e));
+  TRY(text_check(a->worker, "worker", NAME_MAX_BYTES, e));
   /* These filters imply statuses, which have indexes. */
   if (a->throttled_by.len && !f->statuses) f->statuses = STATUS_BIT(throttled);
   if (a->error_type.len && !f->statuses)
@@ -83,6 +84,29 @@ static bool has_parent(const struct run_filter *f, const struct execution *x) {
          (uuid_is_nil(f->parent.uuid) || x->partition == f->parent.partition);
 }
 
+/* After a lost lease, the next claim archives the attempt. A retry by hand resets the count of such losses. */
+static enum ff_rc has_worker(struct tx *tx, const struct execution *x, struct ff_str worker,
+                             bool *has) {
+  enum { ATTEMPTS_EXPECTED = 8 };
+  struct attempt first = {.partition = x->partition, .execution_id = x->id};
+  struct tx_scan scan;
+  *has = text_equal(x->worker_instance_id, worker) &&
+         (x->lifecycle_phase == FF_lifecycle_phase_active ||
+          x->attempt_lifecycle == FF_attempt_lifecycle_interrupted_reclaimed);
+  if (*has || x->total_attempt_count < 2 || !(x->lease_reclaim_count || x->replay_count))
+    return FF_OK;
+  TRY(tx_scan_open(tx, INDEX_attempt_by_execution, &first, false, ATTEMPTS_EXPECTED, &scan));
+  while (!*has) {
+    const void *record = NULL;
+    TRY(tx_scan_next(&scan, &record));
+    const struct attempt *attempt = record;
+    if (!attempt) break;
+    *has = attempt->attempt_lifecycle == FF_attempt_lifecycle_interrupted_reclaimed &&
+           text_equal(attempt->worker_instance_id, worker);
+  }
+  return FF_OK;
+}
+
 enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_args *a,
                               const struct run_filter *f, const struct execution *x, bool *match) {
   *match = (!f->by_parent || has_parent(f, x)) &&
@@ -90,9 +114,10 @@ enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_ar
            (!a->error_type.len || text_equal(a->error_type, run_error_type(x))) &&
            (!a->tags.count || has_tags(tx_arena(tx), x, a->tags));
   enum ff_rc rc = FF_OK;
+  if (*match && a->worker.len) rc = has_worker(tx, x, a->worker, match);
   if (*match && a->queue.len) {
     struct ff_str queue;
-    rc = run_queue(tx, x, &queue);
+    tx_note(run_queue(tx, x, &queue), &rc);
     *match = text_equal(a->queue, queue);
   }
   if (*match && (f->only_dismissed || f->omits_dismissed)) {

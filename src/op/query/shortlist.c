@@ -7,7 +7,7 @@
 #include <ctype.h>
 
 enum {
-  SEARCH_HITS_MAX = 1000,
+  SEARCH_HITS_MAX = 100000, /* all hits of one millisecond must fit */
   SEARCH_MAX_BYTES = 1024,
   PREFIX_DIGITS_MIN = 4,
   BARE_PREFIX_DIGITS_MIN =
@@ -86,7 +86,8 @@ static enum ff_rc list_search(struct tx *tx, const struct ff_query_executions_ar
                               struct run_candidates *out) {
   struct ff_find_executions_args key = {.idempotency_key = a->search, .namespace_ = a->namespace_};
   struct run_candidates holders = {0};
-  enum ff_rc worst = a->search.len <= NAME_MAX_BYTES ? key_find_runs(tx, &key, &holders) : FF_OK;
+  bool may_be_key = a->search.len && a->search.len <= NAME_MAX_BYTES;
+  enum ff_rc worst = may_be_key ? key_find_runs(tx, &key, &holders) : FF_OK;
   out->items = ARENA_ARRAY(tx_arena(tx), const struct execution *,
                            holders.count + a->search_hits.count + PREFIX_MATCHES_MAX);
   for (uint32_t i = 0; i < holders.count; i++) out->items[out->count++] = holders.items[i];
@@ -158,13 +159,14 @@ enum ff_rc shortlist_check(const struct op_config *config, const struct ff_query
 }
 
 bool shortlist_applies(const struct ff_query_executions_args *a, const struct query_prep *p) {
-  return a->search.len || a->id_prefix.len || asks_for_recent_failures(a, p);
+  return a->search.len || a->search_hits.count || a->id_prefix.len ||
+         asks_for_recent_failures(a, p);
 }
 
 enum ff_rc shortlist_load(struct tx *tx, const struct ff_query_executions_args *a,
                           const struct query_prep *p, struct run_candidates *out) {
   *out = (struct run_candidates){.complete = true};
-  if (a->search.len) return list_search(tx, a, out);
+  if (a->search.len || a->search_hits.count) return list_search(tx, a, out);
   if (!a->id_prefix.len) return list_failures(tx, a, p, out);
   out->items = ARENA_ARRAY(tx_arena(tx), const struct execution *, PREFIX_MATCHES_MAX);
   return add_by_id_prefix(tx, a->id_prefix, out);

@@ -6,10 +6,8 @@
  * walked in step, and the first to arrive answers. Who waits, or runs, has an index in another order: a short one is
  * read whole and sorted, and a long one of ready runs is merged from its groups (ready_groups.c).
  */
-#include "op/access/access.h"
 #include "op/create/idempotency.h"
 #include "op/execution/tag_rows.h"
-#include "op/limit/queue.h"
 #include "op/query/query.h"
 
 #include <stdlib.h>
@@ -44,65 +42,9 @@ struct walk {
   struct read_page page;
   uint32_t rows, sure_rows; /* looked at: in all, and before the first guess */
   const struct execution *looked_at;
-  bool over, more; /* more: behind looked_at */
+  bool over, more;    /* more: behind looked_at */
   enum ff_rc guessed; /* FF_MISS: the status of a row is not known yet */
 };
-
-static bool tag_matches(const struct ff_query_executions_args *a, const struct ff_pairs *tags) {
-  for (size_t i = 0; i < tags->count; i++)
-    if (text_equal(tags->items[i].key, a->tag_key))
-      return !text_present(a->tag_value) || text_equal(tags->items[i].value, a->tag_value);
-  return false;
-}
-
-/* Whether work waits behind a full limit is looked up only when that makes a difference. */
-static enum ff_rc state_matches(struct tx *tx, uint32_t states, const struct execution *x,
-                                bool *match) {
-  uint8_t state = (uint8_t)execution_public_state(x);
-  uint32_t either = 1U << FF_public_state_waiting | 1U << FF_public_state_rate_limited;
-  enum ff_rc rc = FF_OK;
-  if (execution_uses_tree(x) && (states & either) && (states & either) != either)
-    rc = queue_shown_state(tx, x, &state);
-  *match = states >> state & 1;
-  return rc;
-}
-
-static enum ff_rc row_matches(struct tx *tx, const struct ff_query_executions_args *a,
-                              const struct query_prep *p, const struct execution *x, bool *match,
-                              enum ff_rc *guessed, struct ff_error *e) {
-  bool ended = a->ended_from || a->ended_to;
-  *match = access_sees_run(tx, x);
-  if (*match) tx_note(state_matches(tx, p->states, x, match), guessed);
-  if (!*match) return FF_OK;
-  *match = false;
-  if (text_present(a->namespace_) && !text_equal(a->namespace_, x->namespace_)) return FF_OK;
-  if (text_present(a->lane_id) && !text_equal(a->lane_id, x->lane_id)) return FF_OK;
-  if (text_present(a->execution_kind) && !text_equal(a->execution_kind, x->execution_kind))
-    return FF_OK;
-  if (p->by_flow && !uuid_equal(p->flow.uuid, x->flow_id)) return FF_OK;
-  if (ended && (x->completed_at == 0 || x->completed_at < a->ended_from)) return FF_OK;
-  if (a->ended_to && x->completed_at >= a->ended_to) return FF_OK;
-  *match = true;
-  if (!text_present(a->tag_key)) return FF_OK;
-  struct ff_pairs tags;
-  TRY(read_tags("query_executions", x, tx_arena(tx), &tags, e));
-  *match = tag_matches(a, &tags);
-  return FF_OK;
-}
-
-static bool is_created_within(const struct ff_query_executions_args *a, const struct execution *x) {
-  return x->created_at >= a->created_from && (!a->created_to || x->created_at < a->created_to);
-}
-
-enum ff_rc query_matches(struct tx *tx, const struct ff_query_executions_args *a,
-                         const struct query_prep *p, const struct execution *x, bool *match,
-                         struct ff_error *e) {
-  enum ff_rc guessed = FF_OK;
-  *match = is_created_within(a, x);
-  if (*match) TRY(row_matches(tx, a, p, x, match, &guessed, e));
-  TRY(guessed);
-  return *match ? run_filter_matches(tx, a, &p->filter, x, match) : FF_OK;
-}
 
 /* The next row of a way, NULL behind its last. */
 static enum ff_rc look_at(struct walk *w, const struct execution *x, struct ff_error *e) {
@@ -116,7 +58,7 @@ static enum ff_rc look_at(struct walk *w, const struct execution *x, struct ff_e
     w->over = w->more = true;
     return FF_OK;
   }
-  TRY(row_matches(w->tx, a, p, x, &match, &w->guessed, e));
+  TRY(query_row_matches(w->tx, a, p, x, &match, &w->guessed, e));
   if (match) tx_note(run_filter_matches(w->tx, a, &p->filter, x, &match), &w->guessed);
   if (w->guessed == FF_OK) w->sure_rows++;
   /* Guesses may be wrong, so they fill the page only after the walk has doubled in length. */
@@ -153,6 +95,7 @@ struct way {
   uint32_t count;
   uint32_t expect; /* rows of each */
   bool lists;      /* what runs or waits, too */
+  bool may_skip_unfinished;
   bool of_key, of_parent; /* the runs that these filters name, too */
   struct ff_pair tag;
   struct ff_str lane;
@@ -207,6 +150,12 @@ static bool has_common_state(const struct query_prep *p) {
          has_state(p, FF_public_state_completed);
 }
 
+/* Other finished runs have an index. */
+static bool wants_only_finished(const struct query_prep *p) {
+  return has_state(p, FF_public_state_completed) &&
+         !(p->states & ((UINT32_C(1) << FF_public_state_completed) - 1));
+}
+
 /* Runs that an earlier release delayed are under `none`. */
 static void add_delayed(const struct query_prep *p, struct way *way) {
   for (unsigned status = 0; status < FF_run_status_completed; status++)
@@ -238,7 +187,7 @@ static void add_parts(struct ff_str kind, struct way *way) {
 static bool is_filtered(const struct ff_query_executions_args *a, const struct query_prep *p) {
   return p->states != UINT32_MAX || p->by_flow || text_present(a->namespace_) ||
          text_present(a->tag_key) || a->ended_from || a->ended_to || a->tags.count ||
-         p->filter.by_parent || a->queue.len;
+         p->filter.by_parent || a->queue.len || a->worker.len;
 }
 
 /* What the page needs, or of rows that are filtered a chunk: shared out, for most of it may be in one range. */
@@ -257,7 +206,7 @@ static struct way way_of_states(const struct query_prep *p) {
 
 static struct way way_of_parts(const struct ff_query_executions_args *a,
                                const struct query_prep *p) {
-  struct way way = {.count = 0};
+  struct way way = {.may_skip_unfinished = wants_only_finished(p)};
   add_parts(a->execution_kind, &way);
   way.expect = first_load(p, &way, is_filtered(a, p));
   return way;
@@ -319,7 +268,8 @@ static uint32_t find_ways(const struct ff_query_executions_args *a, const struct
     ways[count++] = way_of_tag((struct ff_pair){a->tag_key, a->tag_value}, p);
   for (size_t i = 0; i < a->tags.count && i < TAG_WAYS_MAX; i++)
     ways[count++] = way_of_tag(a->tags.items[i], p);
-  if (text_present(a->execution_kind) || !count) ways[count++] = way_of_parts(a, p);
+  if (text_present(a->execution_kind) || !count || p->walks_finished)
+    ways[count++] = way_of_parts(a, p);
   return count;
 }
 
@@ -369,8 +319,12 @@ static enum ff_rc open_ranges(struct walk *w, const struct way *way, const struc
   for (uint32_t i = 0; i < way->count; i++) {
     union range_start from = range_from(way, i, w->args, start);
     w->ranges[i].of_tags = is_of_tags(way->ranges[i].index);
-    enum ff_rc rc = (w->prep->newest_first ? tx_scan_open_backwards : tx_scan_open)(
-        w->tx, way->ranges[i].index, &from, after, way->expect, &w->ranges[i].scan);
+    enum ff_rc rc =
+        way->may_skip_unfinished
+            ? tx_scan_open_finished(w->tx, &from.execution, after, w->prep->newest_first,
+                                    way->expect, &w->ranges[i].scan)
+            : (w->prep->newest_first ? tx_scan_open_backwards : tx_scan_open)(
+                  w->tx, way->ranges[i].index, &from, after, way->expect, &w->ranges[i].scan);
     if (rc != FF_OK && worst != FF_MISS) worst = rc;
   }
   return worst;
@@ -731,7 +685,7 @@ static enum ff_rc walk_shortlist(struct walk *w, bool *known, struct ff_error *e
       while (at < rows.count && !comes_first(w->prep, &start, rows.items[at])) at++;
   }
   for (; at < rows.count && !w->over; at++)
-    if (is_created_within(a, rows.items[at])) TRY(look_at(w, rows.items[at], e));
+    if (query_is_created_within(a, rows.items[at])) TRY(look_at(w, rows.items[at], e));
   return FF_OK;
 }
 
@@ -742,18 +696,23 @@ static bool goes_by_members(const struct query_prep *p) {
   return p->by_flow && !uuid_is_nil(p->flow.uuid);
 }
 
-/* The ways of ready runs and of a queue's tasks take extra reads, so a short walk comes first. */
+/* The ways of ready runs, of finished runs and of a queue's tasks take extra reads, so a short walk comes first. */
 static enum ff_rc walk_widening(struct tx *tx, const struct ff_query_executions_args *a,
                                 const struct query_prep *p, bool wants_ready, struct walk *out,
                                 struct ff_error *e) {
   bool by_tasks = a->queue.len && !text_equal_c(a->queue, "default");
-  if (!(wants_ready || by_tasks) || p->rows_max <= CHUNK) return walk_ranges(tx, a, p, out, e);
+  bool by_finished =
+      wants_only_finished(p) &&
+      (a->queue.len || a->lane_id.len || a->namespace_.len || a->tags.count || a->tag_key.len);
+  if (!(wants_ready || by_tasks || by_finished) || p->rows_max <= CHUNK)
+    return walk_ranges(tx, a, p, out, e);
   struct query_prep *own = arena_copy(tx_arena(tx), p, sizeof *p);
   own->rows_max = p->limit > CHUNK ? p->limit : CHUNK;
   TRY(walk_ranges(tx, a, own, out, e));
   if (!out->more || out->page.count == out->page.limit) return FF_OK;
   own->rows_max = p->rows_max;
   own->walks_ready = wants_ready;
+  own->walks_finished = by_finished;
   if (by_tasks) TRY(queue_find_kind_parts(tx, a->queue, &own->queue_parts));
   return walk_ranges(tx, a, own, out, e);
 }
@@ -770,7 +729,7 @@ void query_declare(struct declare *d, const void *args, const void *prep) {
   }
   uint32_t count = find_ways(args, p, ways);
   for (uint32_t i = 0; i < count; i++)
-    for (uint32_t k = 0; k < ways[i].count; k++) {
+    for (uint32_t k = 0; k < ways[i].count && !ways[i].may_skip_unfinished; k++) {
       union range_start from = range_from(&ways[i], k, args, &start);
       (p->newest_first ? declare_scan_backwards : declare_scan)(d, ways[i].ranges[k].index, &from,
                                                                 p->after, ways[i].expect);

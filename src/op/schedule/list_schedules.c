@@ -2,10 +2,12 @@
  * get_schedule and list_schedules: read schedules and their skipped times.
  */
 #include "op/access/access.h"
+#include "op/limit/run_status.h"
 #include "op/schedule/schedule.h"
 
 #include "base/json/json.h"
 #include "base/lines.h"
+#include "base/substring.h"
 
 enum { PAGE_DEFAULT = 100, PAGE_MAX = 1000 };
 
@@ -125,7 +127,7 @@ const struct op_code op_code_get_schedule = {sizeof(struct schedule), schedule_p
 
 struct list_prep {
   struct schedule from;
-  uint32_t limit;
+  uint32_t limit, examined_max;
 };
 
 static enum ff_rc list_prepare(const struct op_config *config, const void *args, void *prep,
@@ -139,6 +141,10 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
   TRY(text_check(a->task, "task", NAME_MAX_BYTES, e));
   if (a->omit.len && !text_equal_c(a->omit, "dynamic"))
     return error_field(e, FF_CODE_invalid_input, "omit", "must be `dynamic` or absent");
+  TRY(text_check(a->contains, "contains", NAME_MAX_BYTES, e));
+  if (a->only.len && !text_equal_c(a->only, "failing"))
+    return error_field(e, FF_CODE_invalid_input, "only", "must be `failing` or absent");
+  p->examined_max = a->contains.len || a->only.len ? PAGE_MAX : p->limit;
   if (!text_nonempty(a->cursor)) return FF_OK;
   size_t len = a->cursor.len;
   while (len && a->cursor.ptr[len - 1] != '\n') len--;
@@ -159,7 +165,7 @@ static void list_declare(struct declare *d, const void *args, const void *prep) 
   const struct list_prep *p = prep;
   const struct ff_list_schedules_args *a = args;
   if (!a->task.len && !a->omit.len)
-    declare_scan(d, INDEX_schedule_by_name, &p->from, true, p->limit + 1);
+    declare_scan(d, INDEX_schedule_by_name, &p->from, true, p->examined_max + 1);
 }
 
 static enum ff_rc open_list(struct tx *tx, const struct ff_list_schedules_args *a,
@@ -168,7 +174,28 @@ static enum ff_rc open_list(struct tx *tx, const struct ff_list_schedules_args *
   enum index_id index = a->omit.len ? INDEX_schedule_by_origin : INDEX_schedule_by_name;
   if (a->task.len) index = INDEX_schedule_by_task;
   from.execution_kind = a->task;
-  return tx_scan_open(tx, index, &from, true, p->limit + 1, scan);
+  return tx_scan_open(tx, index, &from, true, p->examined_max + 1, scan);
+}
+
+static bool is_selected(const struct ff_list_schedules_args *a, const struct schedule *s) {
+  if (a->task.len && !text_equal(s->execution_kind, a->task)) return false;
+  if (s->withdrawn_at || (a->omit.len && s->is_dynamic)) return false;
+  return !a->contains.len || text_contains(s->name, a->contains) ||
+         text_contains(s->execution_kind, a->contains);
+}
+
+/* An unreadable run must not hide its schedule. */
+static enum ff_rc read_last_status(struct tx *tx, const struct schedule *s, struct ff_str *status) {
+  struct execution key = {.partition = s->partition, .id = s->run_id};
+  const struct execution *run = NULL;
+  enum ff_rc rc = uuid_is_nil(key.id) ? FF_OK : tx_get_execution(tx, &key, &run);
+  tx_note(run_status_word(tx, run, status), &rc);
+  return rc == FF_MISS ? rc : FF_OK;
+}
+
+static bool is_failing(const struct schedule *s, struct ff_str last_status) {
+  return s->orphaned || text_equal_c(last_status, "failed") ||
+         text_equal_c(last_status, "timed_out");
 }
 
 static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, void *result,
@@ -178,7 +205,9 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct ff_list_schedules_result *r = result;
   struct ff_schedule *items = ARENA_ARRAY(tx_arena(tx), struct ff_schedule, p->limit);
   struct ff_str *orphaned = ARENA_ARRAY(tx_arena(tx), struct ff_str, p->limit);
+  struct ff_str *statuses = ARENA_ARRAY(tx_arena(tx), struct ff_str, p->limit);
   struct tx_scan scan;
+  enum ff_rc worst = FF_OK;
   size_t count = 0;
   (void)e;
   TRY(open_list(tx, a, p, &scan));
@@ -188,20 +217,23 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
     TRY(access_scan_next(&scan, &record));
     const struct schedule *s = record;
     if (!s || (text_present(a->namespace_) && !text_equal(s->namespace_, a->namespace_))) break;
-    if (examined == p->limit) {
+    if (examined == p->examined_max || count == p->limit) {
       r->next_cursor = arena_printf(tx_arena(tx), TEXT_FMT "\n" TEXT_FMT,
                                     TEXT_ARG(last->namespace_), TEXT_ARG(last->name));
       break;
     }
     last = s;
-    if (a->task.len && !text_equal(s->execution_kind, a->task)) continue;
-    if (s->withdrawn_at || (a->omit.len && s->is_dynamic)) continue;
+    if (!is_selected(a, s)) continue;
+    if (a->with_last_runs || a->only.len)
+      tx_note(read_last_status(tx, s, &statuses[count]), &worst);
+    if (a->only.len && !is_failing(s, statuses[count])) continue;
     items[count++] = view(tx, s);
     if (s->orphaned) orphaned[r->orphaned.count++] = s->name;
   }
   r->orphaned.items = orphaned;
   r->schedules = (struct ff_schedules){items, count};
-  return FF_OK;
+  if (a->with_last_runs) r->last_statuses = (struct ff_strs){statuses, count};
+  return worst;
 }
 
 const struct op_code op_code_list_schedules = {sizeof(struct list_prep), list_prepare, list_declare,

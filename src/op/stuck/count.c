@@ -121,14 +121,16 @@ static enum ff_rc count_shared(struct tx *tx, const void *args, const void *prep
     if (rc == FF_OK) VEC_PUSH(tx_arena(tx), seen, one);
   }
   if (!is_loaded) return FF_MISS;
-  out->needs_backlog = sample.omits_backlog;
+  out->needed_places = sample.omits_backlog ? PLACES_OF_BACKLOG : 0;
   for (uint32_t i = 0; sample.omits_backlog && i < a->backlog.count; i++)
-    add_unsampled(seen.items, seen.count, &a->backlog.groups[i]);
+    if (a->backlog.groups[i].place <= RUN_PARKED)
+      add_unsampled(seen.items, seen.count, &a->backlog.groups[i]);
   for (uint32_t i = 0; i < seen.count; i++)
     if (seen.items[i].finding.cause) seen.items[stuck++] = seen.items[i];
-  if (!stuck) return FF_OK;
-  out->counts.more = sample.omits_waiting;
-  group_runs(tx, seen.items, stuck, a->min_wait_ms, &out->counts);
+  /* The shared count names a run of every group of the backlog, so no cause can hide there. */
+  out->counts.more = sample.omits_held || out->needed_places & ~a->backlog.known_places ||
+                     (stuck && sample.omits_waiting);
+  if (stuck) group_runs(tx, seen.items, stuck, a->min_wait_ms, &out->counts);
   return FF_OK;
 }
 

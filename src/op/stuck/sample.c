@@ -138,6 +138,7 @@ static bool add_held(struct stuck_sample *s, uint8_t reason) {
   struct execution from = {.blocking_reason = reason};
   bool more = add_range(s, INDEX_execution_held, &from, false, HEAD_ROWS) != NULL;
   s->omits_waiting |= more;
+  s->omits_held |= more && reason != FF_blocking_reason_paused_by_policy;
   return more;
 }
 
@@ -147,7 +148,7 @@ static void add_oldest_runs(struct stuck_sample *s, const struct shared_backlog 
     const struct counted_runs *g = &backlog->groups[i];
     struct execution key = {.partition = g->oldest_partition, .id = g->oldest_id};
     const struct execution *run = NULL;
-    if (g->is_paused) continue;
+    if (g->is_paused || g->place > RUN_PARKED) continue;
     if (tx_get_execution(s->tx, &key, &run) == FF_MISS) tx_note(FF_MISS, &s->worst);
     if (run && !run->erasing) VEC_PUSH(tx_arena(s->tx), s->runs, run);
   }
@@ -183,7 +184,7 @@ static enum ff_rc add_incomplete_undos(struct stuck_sample *s) {
     if (tx_get_execution(s->tx, &key, &handler) == FF_MISS) tx_note(FF_MISS, &s->worst);
     if (handler) VEC_PUSH(tx_arena(s->tx), s->runs, handler);
   }
-  s->omits_waiting = true;
+  s->omits_waiting = s->omits_held = true;
   return FF_OK;
 }
 
@@ -246,7 +247,8 @@ enum ff_rc stuck_sample_load(struct tx *tx, const struct shared_backlog *backlog
   s->omits_running = add_range(s, INDEX_execution_due, &active, false, RUNNING_ROWS) != NULL;
   add_range(s, INDEX_execution_due, &runnable, false, PROBE_ROWS);
   add_range(s, INDEX_execution_due, &suspended, false, PROBE_ROWS);
-  s->omits_waiting = add_range(s, INDEX_execution_lease_lost, &active, false, HEAD_ROWS) != NULL;
+  s->omits_waiting = s->omits_held =
+      add_range(s, INDEX_execution_lease_lost, &active, false, HEAD_ROWS) != NULL;
   uint32_t first_ready = s->runs.count;
   add_ready(s, INDEX_execution_queued_all);
   const struct execution *last = add_ready(s, INDEX_execution_eligible_all);
@@ -256,7 +258,8 @@ enum ff_rc stuck_sample_load(struct tx *tx, const struct shared_backlog *backlog
   add_held(s, FF_blocking_reason_waiting_for_locality_match);
   add_held(s, FF_blocking_reason_waiting_for_budget);
   add_held(s, FF_blocking_reason_waiting_for_quota);
-  if (add_range(s, INDEX_execution_delayed, &throttled, false, HEAD_ROWS)) s->omits_waiting = true;
+  if (add_range(s, INDEX_execution_delayed, &throttled, false, HEAD_ROWS))
+    s->omits_waiting = s->omits_held = true;
   if (add_held(s, FF_blocking_reason_paused_by_policy)) {
     s->omits_backlog = true;
     add_parked_by_task(s);

@@ -15,6 +15,7 @@ struct stuck_sample {
   VEC(const struct execution *) runs;    /* distinct, and sorted by stuck_compare_routes */
   VEC(const struct execution *) running; /* also in `runs` */
   bool omits_backlog;                    /* the shared count has those runs */
+  bool omits_held; /* some of the omitted runs are outside the backlog */
   bool omits_waiting, omits_running;
   enum ff_rc worst;
 };

@@ -5,11 +5,13 @@
 
 #include "base/json/json_scan.h"
 #include "base/lines.h"
+#include "op/execution/task_and_queue.h"
 #include "op/values/digest.h"
 #include "op/values/encrypted.h"
 #include "op/values/place.h"
+#include "op/values/secret_tag.h"
 
-enum { POINTER_MAX_BYTES = 256, HASH_DIGITS = 32 };
+enum { POINTER_MAX_BYTES = 256, HASH_DIGITS = 32, LABEL_MAX_BYTES = 256 };
 
 /* Shared by the accepted runs whose key is hidden in an encrypted input. Workers warn about it. */
 #define UNKNOWN_KEY "$encrypted"
@@ -177,4 +179,52 @@ enum ff_rc limit_by_remove(struct arena *arena, struct execution *x, struct ff_e
     if (!lines_contain(x->derived_limits, limits.items[i])) kept[count++] = limits.items[i];
   x->derived_limits = (struct ff_str){NULL, 0};
   return place_make((struct ff_strs){kept, count}, place_share(x->place), arena, &x->place, e);
+}
+
+/* ---- hashed keys ---- */
+
+bool limit_key_is_hashed(struct ff_str limit) {
+  size_t base = limit_base(limit).len;
+  return limit.len == base + strlen(":sha256-") + HASH_DIGITS &&
+         text_starts_with(text_of(limit.ptr + base, limit.len - base), ":sha256-");
+}
+
+struct ff_str limit_for_value(struct arena *arena, struct ff_str limit, struct ff_str value) {
+  return derive_limit(arena, (struct ff_pair){.key = limit_base(limit)}, value);
+}
+
+/* Cuts a long value between two characters, and replaces control characters. */
+static struct ff_str write_label(struct arena *arena, struct ff_str name, struct ff_str value) {
+  size_t len = value.len < LABEL_MAX_BYTES ? value.len : LABEL_MAX_BYTES;
+  while (len && len < value.len && (value.ptr[len] & 0xc0) == 0x80) len--;
+  char *shown = arena_zalloc(arena, len + 1);
+  for (size_t i = 0; i < len; i++)
+    shown[i] = (unsigned char)value.ptr[i] < ' ' ? (char)' ' : value.ptr[i];
+  return arena_printf(arena, TEXT_FMT ":%s%s", TEXT_ARG(name), shown, len < value.len ? "…" : "");
+}
+
+enum ff_rc limit_by_find_label(struct tx *tx, const struct execution *x, struct ff_str limit,
+                               struct ff_str *label) {
+  struct arena *arena = tx_arena(tx);
+  const struct registered_task *task = NULL;
+  const struct task_definition *definition = NULL;
+  struct ff_bytes payload;
+  struct ff_str input;
+  if (x->erasing || !x->execution_kind.len) return FF_OK;
+  if (x->tags.len && tags_mark_secret(tags_decode(arena, x->tags))) return FF_OK;
+  TRY(task_find(tx, x->execution_kind, &task));
+  if (!task) return FF_OK;
+  struct task_definition key = {.name = task->name, .definition = task->definition};
+  TRY(tx_get_task_definition(tx, &key, &definition));
+  if (!definition) return FF_OK;
+  TRY(view_payload(tx, x, &payload));
+  if (!json_scan_all(text_of(payload.ptr, payload.len), &input, NULL) || value_is_encrypted(input))
+    return FF_OK;
+  for (struct ff_str rest = definition->limit_by, line; lines_next(&rest, &line);) {
+    struct ff_pair entry = line_pair(line);
+    struct ff_str value = find_plain_key(arena, entry.value, input);
+    if (text_is_utf8(value) && text_equal(derive_limit(arena, entry, value), limit))
+      *label = write_label(arena, entry.key, value);
+  }
+  return FF_OK;
 }

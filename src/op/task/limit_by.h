@@ -21,4 +21,13 @@ enum ff_rc limit_by_check_encrypted(struct arena *, struct ff_str limit_by, stru
                                     struct ff_str place, struct ff_error *) MUST_USE;
 enum ff_rc limit_by_remove(struct arena *, struct execution *, struct ff_error *) MUST_USE;
 
+/* Whether the limit's key is the hash of a value that isn't a valid key. */
+bool limit_key_is_hashed(struct ff_str limit);
+/* The limit for this value, under the name of `limit`. */
+struct ff_str limit_for_value(struct arena *, struct ff_str limit, struct ff_str value);
+/* Finds the value behind a hashed key in the run's input, and returns `name:value`. *label stays as it is if the input
+ * doesn't have the value, or is encrypted or secret. */
+enum ff_rc limit_by_find_label(struct tx *, const struct execution *, struct ff_str limit,
+                               struct ff_str *label) MUST_USE;
+
 #endif

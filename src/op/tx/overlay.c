@@ -112,6 +112,7 @@ static struct record_scan scan_of(const struct range *r) {
                               .from = r->last ? r->last : r->from,
                               .after = r->last ? true : r->after,
                               .backwards = r->backwards,
+                              .may_skip_unfinished = r->may_skip_unfinished,
                               .limit = r->wanted - r->loaded};
 }
 

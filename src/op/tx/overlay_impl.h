@@ -46,7 +46,7 @@ struct range {
   struct range *next; /* in the bucket of the hash */
   const uint8_t *start; /* encoded prefix, or prefix and order when after */
   uint32_t start_len;
-  bool after, backwards;
+  bool after, backwards, may_skip_unfinished;
   const void *from;
   uint32_t wanted, loaded;
   uint32_t foreseen[TX_FORESIGHTS], foreseen_round; /* tx_scan_next_unseen */
@@ -136,6 +136,8 @@ static inline void overlay_mark_dirty(struct overlay *o, struct slot *s) {
 /* The range of these arguments, made when new. */
 struct range *range_find(struct overlay *, enum index_id, const void *from, bool after,
                          bool backwards);
+struct range *range_find_finished(struct overlay *, const struct execution *from, bool after,
+                                  bool backwards);
 /* Loads what is missing at once. False: it cannot, and asks for it in the next round. */
 bool overlay_has(struct overlay *, struct slot *);
 bool overlay_has_more(struct overlay *, struct range *);

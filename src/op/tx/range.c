@@ -29,8 +29,8 @@ static void note_use(struct overlay *o, enum index_id index) {
   VEC_PUSH(o->arena, o->used[kind], index);
 }
 
-struct range *range_find(struct overlay *o, enum index_id index, const void *from, bool after,
-                         bool backwards) {
+static struct range *find_or_add(struct overlay *o, enum index_id index, const void *from,
+                                 bool after, bool backwards, bool may_skip_unfinished) {
   const struct index_info *info = &index_infos[index];
   unsigned parts = after ? info->part_count : info->prefix_count;
   size_t len = index_key_size(index, from, parts);
@@ -40,7 +40,8 @@ struct range *range_find(struct overlay *o, enum index_id index, const void *fro
   struct range **bucket = &o->range_buckets[hash % RANGE_BUCKETS];
   for (struct range *r = *bucket; r; r = r->next)
     if (r->hash == hash && r->index == index && r->after == after && r->backwards == backwards &&
-        r->start_len == len && memcmp(r->start, start, len) == 0)
+        r->may_skip_unfinished == may_skip_unfinished && r->start_len == len &&
+        memcmp(r->start, start, len) == 0)
       return r;
   struct range *r = ARENA_NEW(o->arena, struct range);
   r->index = index;
@@ -49,12 +50,23 @@ struct range *range_find(struct overlay *o, enum index_id index, const void *fro
   r->start_len = (uint32_t)len;
   r->after = after;
   r->backwards = backwards;
+  r->may_skip_unfinished = may_skip_unfinished;
   r->from = record_clone(info->kind, from, o->arena);
   r->next = *bucket;
   *bucket = r;
   VEC_PUSH(o->arena, o->ranges, r);
   note_use(o, index);
   return r;
+}
+
+struct range *range_find(struct overlay *o, enum index_id index, const void *from, bool after,
+                         bool backwards) {
+  return find_or_add(o, index, from, after, backwards, false);
+}
+
+struct range *range_find_finished(struct overlay *o, const struct execution *from, bool after,
+                                  bool backwards) {
+  return find_or_add(o, INDEX_execution_created, from, after, backwards, true);
 }
 
 static int range_order(const struct range *r, const uint8_t *a, size_t a_len, const uint8_t *b,
@@ -70,10 +82,8 @@ static uint32_t lower_bound(const struct range *r, const uint8_t *key, size_t le
     return high;
   while (low < high) {
     uint32_t mid = low + (high - low) / 2;
-    if (range_order(r, r->entries[mid].key, r->entries[mid].key_len, key, len) < 0)
-      low = mid + 1;
-    else
-      high = mid;
+    if (range_order(r, r->entries[mid].key, r->entries[mid].key_len, key, len) < 0) low = mid + 1;
+    else high = mid;
   }
   return low;
 }

@@ -154,6 +154,12 @@ enum ff_rc tx_scan_open_backwards(struct tx *tx, enum index_id index, const void
   return open_range(tx, range_find(tx->overlay, index, from, after, true), expect, scan);
 }
 
+enum ff_rc tx_scan_open_finished(struct tx *tx, const struct execution *from, bool after,
+                                 bool backwards, uint32_t expect, struct tx_scan *scan) {
+  INVARIANT(tx->run->read_only);
+  return open_range(tx, range_find_finished(tx->overlay, from, after, backwards), expect, scan);
+}
+
 /* A range doubles, so that the rounds of a batch are enough for the longest there are. */
 #define SCAN_GROWTH 64
 #define SCAN_GROWTH_NEAR 2 /* where a load is no round */

@@ -177,6 +177,9 @@ enum ff_rc tx_scan_open(struct tx *, enum index_id, const void *from, bool after
 /* The same from the end of the range, or strictly before `from`; only in reads. */
 enum ff_rc tx_scan_open_backwards(struct tx *, enum index_id, const void *from, bool after,
                                   uint32_t expect, struct tx_scan *) MUST_USE;
+/* A range of execution_created that may lack unfinished runs (record/finished_scan.h); only in reads. */
+enum ff_rc tx_scan_open_finished(struct tx *, const struct execution *from, bool after,
+                                 bool backwards, uint32_t expect, struct tx_scan *) MUST_USE;
 /* The next record, or NULL at the end. FF_MISS: more must be loaded first. FF_UNREADABLE: the range
  * holds a row that cannot be read; never of an index that is a queue of work (index_is_queue), where
  * such rows are passed over. */

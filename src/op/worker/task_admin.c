@@ -35,9 +35,18 @@ static struct ff_task_deployments list_deployments(struct arena *arena, const st
   return (struct ff_task_deployments){items, count};
 }
 
+/* Workers with the same definitions can serve different queues, so each one is examined. */
+static uint32_t count_serving(const struct roster *roster, const struct registered_task *task) {
+  uint32_t count = 0;
+  for (const struct roster_entry *w = roster->items; w < roster->items + roster->count; w++)
+    count += roster_entry_definition(w, task->name).len &&
+             lines_contain(w->worker->lanes, task->lane_id);
+  return count;
+}
+
 static enum ff_rc view_registered(struct tx *tx, const struct roster *roster,
                                   const struct registered_task *task, bool with_schema,
-                                  struct ff_registered_task *out) {
+                                  struct ff_registered_task *out, struct ff_task_queue *queue) {
   struct task_definition key = {.name = task->name, .definition = task->definition};
   const struct task_definition *current;
   const struct lane *lane;
@@ -53,6 +62,8 @@ static enum ff_rc view_registered(struct tx *tx, const struct roster *roster,
       .lane_paused = lane && !lane_state_gives_work((enum ff_lane_state)lane->lane_state),
       .orphaned = task->orphaned,
       .deployments = list_deployments(tx_arena(tx), roster, task)};
+  *queue = (struct ff_task_queue){lane ? lane->lane_state : FF_lane_state_active,
+                                  count_serving(roster, task)};
   if (!with_schema) out->current.input_schema = (struct ff_str){0};
   if (task->dropped == TASK_DROPPED) out->current.schedules.count = 0;
   return FF_OK;
@@ -94,8 +105,10 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   if (count > limit) r->next_cursor = page[--count - 1]->name;
   struct ff_registered_task *items =
       ARENA_ARRAY(tx_arena(tx), struct ff_registered_task, count + 1);
+  struct ff_task_queue *queues = ARENA_ARRAY(tx_arena(tx), struct ff_task_queue, count + 1);
   for (size_t i = 0; i < count; i++)
-    tx_note(view_registered(tx, &roster, page[i], a->name.len > 0, &items[i]), &worst);
+    tx_note(view_registered(tx, &roster, page[i], a->name.len > 0, &items[i], &queues[i]), &worst);
+  r->queues = (struct ff_task_queues){queues, count};
   r->tasks = (struct ff_registered_tasks){items, count};
   return worst;
 }

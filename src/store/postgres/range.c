@@ -80,6 +80,7 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
   struct buffer limit;
   unsigned bits = s->after ? POSTGRES_SCAN_AFTER : 0;
   if (s->backwards) bits |= POSTGRES_SCAN_BACKWARDS;
+  if (s->may_skip_unfinished) bits = POSTGRES_SCAN_FINISHED + s->after + 2U * s->backwards;
   unsigned used = s->after ? info->part_count : info->prefix_count;
   if (is_claim(r, s)) bits |= POSTGRES_SCAN_LOCK, c->held_unseen = true;
   for (unsigned i = 0; i < used; i++)

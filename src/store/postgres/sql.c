@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "record/finished_scan.h"
 #include "store/postgres/event_pack.h"
 #include "store/postgres/index_key.h"
 #include "store/postgres/key_lookup.h"
@@ -54,9 +55,10 @@ static void get_sql(const char *schema, enum record_kind kind, const char *lock,
                     struct buffer *out) {
   buffer_append_c(out, "SELECT k.ord,");
   if (postgres_can_omit_data(kind))
-    buffer_append_c(out, "t.\"version\",t.\"partition\",t.execution_id,"
-                         "CASE WHEN $3::bool THEN '' ELSE t.data END,"
-                         "CASE WHEN $3::bool THEN octet_length(t.data) ELSE 0 END::int8");
+    buffer_append_c(out,
+                    "t.\"version\",t.\"partition\",t.execution_id,"
+                    "CASE WHEN $3::bool THEN '' ELSE t.data END,"
+                    "CASE WHEN $3::bool THEN octet_length(t.data) ELSE 0 END::int8");
   else postgres_columns(out, kind, "t");
   buffer_append_c(out, " FROM ");
   unnest_keys(out, kind, false);
@@ -171,9 +173,10 @@ static void insert_sql(const char *schema, enum record_kind kind, struct buffer 
 void postgres_conflict_ddl(const char *schema, struct buffer *out) {
   buffer_append_c(out, "CREATE OR REPLACE FUNCTION ");
   postgres_table(out, schema, "raise_conflict", "");
-  buffer_append_c(out, "(reason text) RETURNS bool LANGUAGE plpgsql "
-                       "SET search_path=pg_catalog,pg_temp AS $$BEGIN RAISE serialization_failure "
-                       "USING MESSAGE=reason||'; FlowFabric retries automatically';END$$;\n");
+  buffer_append_c(out,
+                  "(reason text) RETURNS bool LANGUAGE plpgsql "
+                  "SET search_path=pg_catalog,pg_temp AS $$BEGIN RAISE serialization_failure "
+                  "USING MESSAGE=reason||'; FlowFabric retries automatically';END$$;\n");
 }
 
 void postgres_else_conflict(const char *schema, const char *reason, struct buffer *out) {
@@ -298,7 +301,7 @@ static void run_events_source(const char *schema, bool many, bool after, struct 
 /* Rows whose parts before `equal` are those of the parameters and whose parts [equal, end), if any,
  * lie behind them. The limit is the last parameter. */
 static void scan_arm(const char *schema, unsigned stored, unsigned equal, unsigned end,
-                     unsigned bits, struct buffer *out) {
+                     unsigned bits, const char *filter, struct buffer *out) {
   enum index_id index = postgres_declared_index(stored);
   const struct index_info *info = &index_infos[index];
   bool is_check = bits == POSTGRES_SCAN_PROVE_EMPTY;
@@ -338,6 +341,7 @@ static void scan_arm(const char *schema, unsigned stored, unsigned equal, unsign
   if (end > equal)
     buffer_append_c(out, glue), behind(out, info, alias, equal, end, backwards), glue = " AND ";
   postgres_append_index_condition(out, info, glue, "t.");
+  if (filter) buffer_printf(out, " AND %s", filter);
   buffer_append_c(out, " ORDER BY ");
   order_by(out, info, alias, backwards);
   if (many) buffer_append_c(out, is_check ? " LIMIT 1" : " LIMIT k.n");
@@ -348,7 +352,7 @@ static void scan_arm(const char *schema, unsigned stored, unsigned equal, unsign
 
 void postgres_range_head_sql(const char *schema, unsigned index, struct buffer *out) {
   unsigned parts = index_infos[postgres_declared_index(index)].prefix_count;
-  scan_arm(schema, index, parts, parts, POSTGRES_SCAN_PROVE_EMPTY, out);
+  scan_arm(schema, index, parts, parts, POSTGRES_SCAN_PROVE_EMPTY, NULL, out);
 }
 
 /* An array of each part of the prefixes, then one of limits. */
@@ -360,7 +364,7 @@ static void scan_many_sql(const char *schema, unsigned index, unsigned bits, str
   buffer_printf(out, "$%u::int8[]) WITH ORDINALITY AS k(", info->prefix_count + 1u);
   for (unsigned i = 0; i < info->prefix_count; i++) buffer_printf(out, "p%u,", i + 1);
   buffer_append_c(out, "n,ord) CROSS JOIN LATERAL (");
-  scan_arm(schema, index, info->prefix_count, info->prefix_count, bits, out);
+  scan_arm(schema, index, info->prefix_count, info->prefix_count, bits, NULL, out);
   buffer_append_c(out, ") r ORDER BY k.ord");
   if (bits == POSTGRES_SCAN_MANY_LOCKED) return; /* the nested loop keeps each range in order */
   buffer_append_char(out, ',');
@@ -375,8 +379,13 @@ static void scan_sql(const char *schema, unsigned index, unsigned bits, struct b
     scan_many_sql(schema, index, bits, out);
     return;
   }
+  const char *filter = bits >= POSTGRES_SCAN_FINISHED ? FINISHED_SCAN_POSTGRES : NULL;
+  if (filter) {
+    unsigned variant = bits - POSTGRES_SCAN_FINISHED;
+    bits = (variant & 1 ? POSTGRES_SCAN_AFTER : 0) | (variant & 2 ? POSTGRES_SCAN_BACKWARDS : 0);
+  }
   if (!(bits & POSTGRES_SCAN_AFTER)) {
-    scan_arm(schema, index, info->prefix_count, info->prefix_count, bits, out);
+    scan_arm(schema, index, info->prefix_count, info->prefix_count, bits, filter, out);
     return;
   }
   unsigned end = info->part_count;
@@ -387,7 +396,7 @@ static void scan_sql(const char *schema, unsigned index, unsigned bits, struct b
            info->parts[first - 1].descending == info->parts[end - 1].descending)
       first--;
     buffer_printf(out, "%sSELECT * FROM (", glue);
-    scan_arm(schema, index, first, end, bits, out);
+    scan_arm(schema, index, first, end, bits, filter, out);
     buffer_append_c(out, ") a");
     glue = " UNION ALL ";
     end = first;
@@ -471,8 +480,9 @@ static void log_sql(const char *schema, struct buffer *out) {
   postgres_columns(out, RECORD_KIND_event, "t");
   buffer_append_c(out, " FROM ");
   postgres_all_events_source(schema, out);
-  buffer_append_c(out, " AS t WHERE t.event_id>$1::int8 ORDER BY t.event_id LIMIT $2::int8) t "
-                       "ON true ORDER BY t.event_id");
+  buffer_append_c(out,
+                  " AS t WHERE t.event_id>$1::int8 ORDER BY t.event_id LIMIT $2::int8) t "
+                  "ON true ORDER BY t.event_id");
 }
 
 /* COMMIT waits for standbys only if the transaction wrote to the WAL, which a row lock does. This lock
@@ -480,9 +490,10 @@ static void log_sql(const char *schema, struct buffer *out) {
 static void await_standbys_sql(const char *schema, struct buffer *out) {
   buffer_append_c(out, "SELECT 1 FROM ");
   postgres_table(out, schema, "event_mark", "");
-  buffer_append_c(out, " WHERE current_setting('synchronous_standby_names')<>'' AND "
-                       "current_setting('synchronous_commit')<>'local' "
-                       "FOR KEY SHARE");
+  buffer_append_c(out,
+                  " WHERE current_setting('synchronous_standby_names')<>'' AND "
+                  "current_setting('synchronous_commit')<>'local' "
+                  "FOR KEY SHARE");
 }
 
 static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
@@ -507,8 +518,8 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_append_c(out, "SELECT ");
     postgres_deadline_sql(schema, 1, out);
   } else if (which == POSTGRES_CLOCK_CHECK) {
-    buffer_append_c(out, "SELECT " POSTGRES_CLOCK_MS ",generation," POSTGRES_SCHEMA_IDENTITY
-                         ",changes FROM ");
+    buffer_append_c(
+        out, "SELECT " POSTGRES_CLOCK_MS ",generation," POSTGRES_SCHEMA_IDENTITY ",changes FROM ");
     postgres_table(out, schema, "meta", "");
   } else if (postgres_reads_lines(POSTGRES_ST_FIXED(which))) {
     postgres_lines_sql(schema, which, out);

@@ -76,7 +76,9 @@ enum postgres_scan_statement { /* bits */
   POSTGRES_SCAN_MANY = 6,      /* a value, not bits: scans several prefixes, and numbers each row's prefix */
   POSTGRES_SCAN_PROVE_EMPTY,   /* a value of its own too: fails if the range has a row */
   POSTGRES_SCAN_MANY_LOCKED,   /* POSTGRES_SCAN_MANY for a claim */
-  POSTGRES_SCAN_STATEMENTS
+  /* Four values for record/finished_scan.h: add 1 for a scan after a record, and 2 for one that goes backwards. */
+  POSTGRES_SCAN_FINISHED,
+  POSTGRES_SCAN_STATEMENTS = POSTGRES_SCAN_FINISHED + 4
 };
 enum postgres_fixed_statement {
   POSTGRES_BEGIN,

@@ -82,6 +82,8 @@ static void enter(struct sqlite_recent *r, const struct staged *s, uint64_t sequ
     bool is_new = s->stages[i].write->kind == RECORD_INSERT && row->written != sequence;
     if (is_new || !row->data) row->born = row->data ? sequence : 0;
     row->written = sequence;
+    if (row->kind == RECORD_KIND_execution && row->data)
+      newest_finished_note(&r->newest_finished, s->stages[i].write->record);
   }
   r->entered = sequence;
   for (uint32_t i = 0; i < s->event_count; i++)

@@ -73,8 +73,8 @@ void sqlite_index_condition(enum index_id index, struct buffer *out);
 enum ff_rc sqlite_prepare_kind(struct sqlite_session *c, enum record_kind kind,
                                enum sqlite_statement which, struct sqlite_prepared **out,
                                struct ff_error *e) MUST_USE;
-enum ff_rc sqlite_prepare_scan(struct sqlite_session *c, enum index_id index, unsigned level,
-                               bool backwards, struct sqlite_prepared **out,
+enum ff_rc sqlite_prepare_scan(struct sqlite_session *c, const struct record_scan *, unsigned level,
+                               struct sqlite_prepared **out,
                                struct ff_error *e) MUST_USE;
 enum ff_rc sqlite_prepare_fixed(struct sqlite_session *c, enum sqlite_fixed_statement which,
                                 sqlite3_stmt **out, struct ff_error *e) MUST_USE;

@@ -133,6 +133,7 @@ void sqlite_recent_believe(struct sqlite_recent *r) {
   for (uint32_t i = r->count; i; i--) judge_first(r, true);
   for (unsigned k = 0; k < RECORD_KIND_COUNT; k++) r->lost[k] = r->entered;
   sqlite_covers_clear(&r->covers);
+  newest_finished_forget(&r->newest_finished);
   pthread_rwlock_unlock(&r->rows->lock);
   pthread_rwlock_unlock(&r->stay);
 }
@@ -151,6 +152,7 @@ void sqlite_recent_clear(struct sqlite_recent *r, uint64_t log_end) {
   struct memory_data *old = r->rows, *rows = rows_new(log_end);
   pthread_rwlock_wrlock(&r->stay);
   r->rows = rows;
+  newest_finished_forget(&r->newest_finished);
   pthread_rwlock_unlock(&r->stay);
   memory_data_free(old);
   free(r->queue);

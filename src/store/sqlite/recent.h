@@ -10,6 +10,7 @@
 #define STORE_SQLITE_RECENT_H
 
 #include "store/sqlite/cover.h"
+#include "store/sqlite/newest_finished.h"
 
 struct sqlite_recent {
   struct memory_data *rows; /* its lock is exclusive while rows change */
@@ -23,6 +24,7 @@ struct sqlite_recent {
   uint64_t entered;    /* the last entry that is here */
   uint64_t lost[RECORD_KIND_COUNT]; /* the latest entry of which a row of the kind has left */
   struct sqlite_covers covers;
+  struct newest_finished newest_finished;
 };
 
 /* The event log goes on behind `end`. */

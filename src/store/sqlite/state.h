@@ -141,6 +141,7 @@ enum sqlite_fixed_statement {
   SQLITE_FIXED_FIRST_ROOT,
   SQLITE_FIXED_NEXT_ROOT,
   SQLITE_FIXED_ELIGIBLE_KEYS,
+  SQLITE_FIXED_NEWEST_OUTCOMES,
   SQLITE_FIXED_READY_POSITIONS, /* these three are for line_count.c */
   SQLITE_FIXED_QUEUED_POSITIONS,
   SQLITE_FIXED_PARKED_POSITIONS,
@@ -169,6 +170,7 @@ struct sqlite_session {
   sqlite3_stmt *fixed[SQLITE_FIXED_COUNT];
   struct sqlite_prepared kinds[RECORD_KIND_COUNT][SQLITE_ST_COUNT];
   struct sqlite_prepared scans[2][INDEX_COUNT][SQLITE_SCAN_LEVELS]; /* [1]: backwards */
+  struct sqlite_prepared finished_scans[2][SQLITE_SCAN_LEVELS];
 };
 
 static inline struct sqlite_store *sqlite_store_of(struct store *s) {

@@ -7,6 +7,7 @@
  */
 #include "store/sqlite/connection.h"
 
+#include "record/finished_scan.h"
 #include "store/sql.h"
 
 #include <stdlib.h>
@@ -188,8 +189,8 @@ static void append_equal(enum index_id index, unsigned part, const char **glue,
   *glue = " AND ";
 }
 
-void sqlite_scan_sql(enum index_id index, unsigned level, bool backwards, bool has_index,
-                     struct buffer *out) {
+static void append_scan(enum index_id index, unsigned level, bool backwards, bool has_index,
+                        const char *filter, struct buffer *out) {
   const struct index_info *info = &index_infos[index];
   append_select(info->kind, out);
   if (!has_index || (sqlite_layout(info->kind)->log && info->when == INDEX_PRIMARY)) {
@@ -208,17 +209,22 @@ void sqlite_scan_sql(enum index_id index, unsigned level, bool backwards, bool h
   if (level > 0) {
     unsigned first, end;
     sqlite_scan_run(index, level, &first, &end);
-    for (unsigned i = info->prefix_count; i < first; i++)
-      append_equal(index, i, &glue, out);
+    for (unsigned i = info->prefix_count; i < first; i++) append_equal(index, i, &glue, out);
     buffer_append_c(out, glue);
     append_tuple(info, first, end, false, out);
     buffer_append_char(out, info->parts[first].descending != backwards ? '<' : '>');
     append_tuple(info, first, end, true, out);
   }
+  if (filter) buffer_printf(out, "%s%s", glue, filter);
   buffer_append_c(out, " ORDER BY ");
   for (unsigned i = info->prefix_count; i < info->part_count; i++)
     buffer_printf(out, "%s%s%s", i > info->prefix_count ? "," : "", info->parts[i].field->name,
                   info->parts[i].descending != backwards ? " DESC" : "");
+}
+
+void sqlite_scan_sql(enum index_id index, unsigned level, bool backwards, bool has_index,
+                     struct buffer *out) {
+  append_scan(index, level, backwards, has_index, NULL, out);
 }
 
 /* ---- lines of ready runs ---- */
@@ -285,6 +291,9 @@ static void fixed_sql(enum sqlite_fixed_statement which, struct buffer *out) {
                                 "',?)ON CONFLICT(name)DO UPDATE SET value=excluded.value",
       [SQLITE_FIXED_REDO_SET] = "INSERT INTO meta(name,value)VALUES('" SQLITE_META_REDO_MARK
                                 "',?)ON CONFLICT(name)DO UPDATE SET value=excluded.value",
+      [SQLITE_FIXED_NEWEST_OUTCOMES] =
+          "SELECT created_at,terminal_outcome FROM execution INDEXED BY execution_created "
+          "WHERE kind_part=? AND created_at<? ORDER BY created_at DESC",
       [SQLITE_FIXED_EVENT_DELETE] = "DELETE FROM event WHERE event_id=?",
       [SQLITE_FIXED_TRIM_DELETE] = "DELETE FROM event WHERE event_id<=?",
   };
@@ -350,10 +359,13 @@ int sqlite_has_index(sqlite3 *db, enum index_id index, bool *has) {
   return sqlite3_finalize(st);
 }
 
-enum ff_rc sqlite_prepare_scan(struct sqlite_session *c, enum index_id index, unsigned level,
-                               bool backwards, struct sqlite_prepared **out, struct ff_error *e) {
+enum ff_rc sqlite_prepare_scan(struct sqlite_session *c, const struct record_scan *s,
+                               unsigned level, struct sqlite_prepared **out, struct ff_error *e) {
+  enum index_id index = s->index;
   INVARIANT(level < SQLITE_SCAN_LEVELS);
-  struct sqlite_prepared *slot = *out = &c->scans[backwards][index][level];
+  struct sqlite_prepared *slot = *out = s->may_skip_unfinished
+                                            ? &c->finished_scans[s->backwards][level]
+                                            : &c->scans[s->backwards][index][level];
   if (slot->st) return FF_OK;
   struct buffer sql;
   bool has_index = true;
@@ -362,7 +374,8 @@ enum ff_rc sqlite_prepare_scan(struct sqlite_session *c, enum index_id index, un
   if (!c->store->db && index_is_rare(index)) code = sqlite_has_index(c->db, index, &has_index);
   if (code) return sqlite_error(c->store, c->db, code, "read the schema", e);
   buffer_init(&sql);
-  sqlite_scan_sql(index, level, backwards, has_index, &sql);
+  append_scan(index, level, s->backwards, has_index,
+              s->may_skip_unfinished ? FINISHED_SCAN_SQLITE : NULL, &sql);
   enum ff_rc rc = prepare_bound(c, &sql, slot, e);
   buffer_fini(&sql);
   return rc;
@@ -405,4 +418,8 @@ void sqlite_finalize_all(struct sqlite_session *c) {
       finalize(&c->scans[false][index][i]);
       finalize(&c->scans[true][index][i]);
     }
+  for (unsigned i = 0; i < SQLITE_SCAN_LEVELS; i++) {
+    finalize(&c->finished_scans[false][i]);
+    finalize(&c->finished_scans[true][i]);
+  }
 }

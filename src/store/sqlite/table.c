@@ -64,7 +64,7 @@ static enum ff_rc scan_level(struct sqlite_session *c, struct arena *arena, stru
                              unsigned level, struct ff_error *e) {
   const struct index_info *info = &index_infos[s->index];
   struct sqlite_prepared *p;
-  TRY(sqlite_prepare_scan(c, s->index, level, s->backwards, &p, e));
+  TRY(sqlite_prepare_scan(c, s, level, &p, e));
   unsigned first = 0, end = info->prefix_count;
   if (level) sqlite_scan_run(s->index, level, &first, &end);
   for (unsigned i = 0; i < end; i++)

@@ -44,7 +44,8 @@ def claim(server: FfServer, count: int) -> None:
 
 def case_flood(work: pathlib.Path) -> None:
     with serving_with_test_clock(work) as server:
-        submit(server, 600, task="email", queue="mail")
+        submit(server, 650, task="email", queue="mail")
+        claim(server, 50)
         assert sample(server, 600)[0]["direction"] == "unknown"
         assert sample(server, 600, MINUTE_MS)[0]["direction"] == "steady"
         submit(server, 300, task="email", queue="mail")
@@ -63,6 +64,30 @@ def case_flood(work: pathlib.Path) -> None:
         assert growing == []
 
 
+def case_stalled(work: pathlib.Path) -> None:
+    """The claimed runs stay running, as those of a killed worker do."""
+    with serving_with_test_clock(work) as server:
+        submit(server, 600, task="email", queue="mail")
+        assert sample(server, 600, 5000)[0]["direction"] == "stalled", "no run is running"
+        for size in range(550, 300, -50):
+            claim(server, 50)
+            trend = sample(server, size, 4000)[0]
+        assert trend["direction"] == "draining"
+        trend = sample(server, 350, 9000)[0]
+        assert (trend["direction"], "drain_ms" in trend) == ("stalled", False)
+
+
+def case_throttled(work: pathlib.Path) -> None:
+    """The backlog has been shrinking, but the rest of it waits for an hour."""
+    with serving_with_test_clock(work) as server:
+        server.call("set_limit", limit="smtp", per="1h=100")
+        submit(server, 150, task="email", queue="mail", limits=["smtp"])
+        sample(server, 150, 20_000)
+        claim(server, 100)
+        trend = sample(server, 50)[0]
+        assert (trend["direction"], "drain_ms" in trend) == ("throttled", False)
+
+
 def case_paused(work: pathlib.Path) -> None:
     with serving_with_test_clock(work) as server:
         submit(server, 200, task="email", queue="mail")
@@ -74,8 +99,8 @@ def case_paused(work: pathlib.Path) -> None:
         server.call("set_lane_state", lane_id="mail", state="active")
         until(lambda: sample(server, 800)[0]["direction"] != "paused")
         trend, growing = sample(server, 800, MINUTE_MS)
-        assert (trend["direction"], growing) == ("steady", []), "a resume is no growth"
+        assert (trend["direction"], growing) == ("stalled", []), "a resume is no growth"
 
 
 if __name__ == "__main__":
-    run_cases([case_flood, case_paused])
+    run_cases([case_flood, case_stalled, case_throttled, case_paused])
