@@ -65,7 +65,7 @@ def submit_one[R](client: Client, call: Call[R]) -> Exchange[Run[R]]:
     """Skips the batching, which a single call doesn't need."""
     [request_id] = request_ids.take(1)
     body = request_body(encode_options_once(call), request_id, call)
-    return read_run(client, call, request_id, (yield Request("POST", "/v1/runs", body)))
+    return read_run(client, call, request_id, (yield Request("POST", "/v1/runs", body, can_merge=not call.signal)))
 
 
 def read_run[R](client: Client, call: Call[R], request_id: str, response: dict[str, Any]) -> Run[R]:

@@ -147,6 +147,10 @@ class Client:
                     try:
                         if isinstance(step, Effect):
                             result = await step.aperform()
+                        elif step.can_merge:
+                            from .merging import submit_merged  # imports asyncio, which is slow
+
+                            result = await submit_merged(self.asend, self._with_deadline(step, waiter))
                         else:
                             result = await self.asend(self._with_deadline(step, waiter), waiter)
                     except FlowFabricError as problem:

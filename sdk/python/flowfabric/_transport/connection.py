@@ -28,6 +28,7 @@ class Request(NamedTuple):
     is_retry: bool = False  # an earlier attempt failed
     deadline: float = math.inf  # when to stop waiting for a silent server, in the time of `time.monotonic`
     meanwhile: Callable[[], None] | None = None  # called on each attempt, while the server works on the request
+    can_merge: bool = False  # a submission that an async caller may send in a batch with concurrent ones
 
 
 class Response(NamedTuple):

@@ -52,6 +52,7 @@ log = logging.getLogger("flowfabric")
 LINGER_MIN_STEPS = 50
 LINGER_S_PER_STEP = 0.0001
 LINGER_MAX_S = 1.0
+STAY_S_PER_STEP = 0.001  # a parent of gathered children lends its slot, so it can afford to linger longer
 STAY_CHECK_S = 0.25  # how often a parent that stays in its worker checks for a shutdown
 
 RUNNING_FIELDS = ("name", "key", "attempt", "started_after", "took_ms")
@@ -615,20 +616,29 @@ class Invocation:
         return left_s
 
     def _stay_s(self) -> float:
-        is_wanted = self.cancel_reason is None and any(operation.may_stay() for operation in self.pending)
-        is_wanted = is_wanted and all(operation.kind == "child" for operation in self.pending)
+        stay_s = 0.0
+        if self.cancel_reason is None and any(operation.may_stay() for operation in self.pending):
+            stay_s = STAY_CHECK_S
+        elif self.cancel_reason is None and any(operation.may_stay_briefly() for operation in self.pending):
+            stay_s = min(self._linger_left_s(STAY_S_PER_STEP), STAY_CHECK_S)
+        is_wanted = stay_s > 0 and all(operation.kind == "child" for operation in self.pending)
         if is_wanted or self._is_staying:
             self._is_staying = self.host.set_staying(self, is_wanted)
-        return STAY_CHECK_S if self._is_staying else 0
+        return stay_s if self._is_staying else 0
 
     def _linger_s(self) -> float:
-        count = len(self.history.steps)
-        if count < LINGER_MIN_STEPS or not self.host.may_linger():
+        if len(self.history.steps) < LINGER_MIN_STEPS or not self.host.may_linger():
             return 0
+        return self._linger_left_s(LINGER_S_PER_STEP)
+
+    def _linger_left_s(self, s_per_step: float) -> float:
         now = time.monotonic()
         if self._linger_until is None:
-            self._linger_until = now + min(count * LINGER_S_PER_STEP, LINGER_MAX_S)
+            self._linger_until = now + min(len(self.history.steps) * s_per_step, LINGER_MAX_S)
         return max(0, self._linger_until - now)
+
+    def count_pending(self) -> int:
+        return len(self.pending)
 
     def patience_s(self, branch: object = None) -> float:
         return driver.patience_s(branch) if (driver := self.driver) else 0

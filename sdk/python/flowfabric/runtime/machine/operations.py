@@ -19,6 +19,7 @@ UNDO_DELAY_MS = 1000  # before a handler tries again to start an undo
 class Machine(Protocol):
     """The part of an invocation that its operations use."""
 
+    def count_pending(self) -> int: ...
     def schedule(self, operation: Operation) -> None: ...
     def resolve(self, operation: Operation, seq: int) -> None: ...
     def resolve_with_error(self, operation: Operation, error: Exception) -> None: ...
@@ -76,6 +77,10 @@ class Operation:
 
     def may_stay(self) -> bool:
         """Whether the run should wait for this operation in its worker, instead of being suspended."""
+        return False
+
+    def may_stay_briefly(self) -> bool:
+        """The same, but only while outcomes keep arriving."""
         return False
 
     def check_result(self, machine: Machine, result: Fields) -> None:
@@ -165,8 +170,10 @@ class Children(Operation):
             self._is_stay_granted = "stay" in result
             self.check_result(machine, result)
 
-        has_window = self._concurrency < len(self._calls)
-        group = {"group_size": len(self._calls)} if has_window else {}
+        # Children that are awaited one by one, as in `asyncio.gather`, each wake the parent, like those of a window.
+        size = len(self._calls) if self._concurrency < len(self._calls) else 0
+        size = machine.count_pending() if len(self._calls) == 1 else size
+        group = {"group_size": size} if size > 1 else {}
         while self._unstarted and self._running() < self._concurrency:
             step_id = self._unstarted.popleft()
             fields, input_text = self._calls[step_id[1]]
@@ -174,6 +181,9 @@ class Children(Operation):
 
     def may_stay(self) -> bool:
         return self._is_stay_granted and bool(self._unstarted)
+
+    def may_stay_briefly(self) -> bool:
+        return self._is_stay_granted
 
     def children_needed(self) -> int:
         return 1 if self._unstarted else self._running()
