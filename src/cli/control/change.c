@@ -483,7 +483,8 @@ static int take_key(struct change *change, size_t index) {
 }
 
 /* The user cannot have seen an outcome from after the IDs were given. */
-static int read_named_at(struct change *change, int64_t confirming_ms) {
+static int read_named_at(struct change *change, int64_t asked_at) {
+  int64_t confirming_ms = change->cli->yes ? 0 : cli_monotonic_ms() - asked_at;
   struct ff_server_time_ms_result time;
   struct ff_error error = {0};
   if (ff_server_time_ms(change->cli->engine,
@@ -510,13 +511,12 @@ static int change_selected(struct change *change, struct cli_args *args) {
   int64_t asked_at = cli_monotonic_ms();
   if (code == CLI_OK && change->count > 1) code = confirm(change);
   if (code != CLI_OK) return code;
-  int64_t confirming_ms = cli->yes ? 0 : cli_monotonic_ms() - asked_at;
   enum cli_access access = change->dry_run ? CLI_READ : CLI_WRITE;
   struct ff_id first;
   if (change->count) cli_spool_get(&change->ids, 0, &first);
   code = change->count ? cli_open_of(cli, access, first.text) : cli_open(cli, access);
   if (code == CLI_OK && change->checks_outcome && change->count > 1)
-    code = read_named_at(change, confirming_ms);
+    code = read_named_at(change, asked_at);
   for (size_t i = 0; i < change->count && code == CLI_OK; i++) code = take_key(change, i);
   if (code != CLI_OK) return code;
   code = change_open(change);
