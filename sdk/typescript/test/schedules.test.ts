@@ -25,14 +25,14 @@ void test("a schedule for each user", async (context) => {
   await app.schedule("digest/ada", "0 9 * * *", digest, new Set(["old"]));
   await app.schedule("digest/ada", "0 9 * * *", digest, new Set(["new"]), { ...options, jitter: "5m" });
   await app.schedule("other", "@yearly", app.remote("other"), null);
-  const nextAt = new Date("2030-01-01T08:00Z");
+  const nextAt = new Date("2030-01-01T08:02:24.999Z"); // the jitter depends only on the schedule and the time
   assert.deepEqual(await collect(app.schedules({ task: digest })), [
     { name: "digest/ada", cron: "0 9 * * *", zone: "Europe/Berlin", task: "digest", paused: false, nextAt },
   ]);
   await clock.advance("1d");
   assert.deepEqual([await app.unschedule("digest/ada"), await app.unschedule("digest/ada")], [true, false]);
   await clock.advance("1d");
-  assert.deepEqual(sent, [[new Set(["new"]), "ada", nextAt.toISOString()]]);
+  assert.deepEqual(sent, [[new Set(["new"]), "ada", "2030-01-01T08:00:00.000Z"]]);
 });
 
 void test("invalid arguments store nothing", async (context) => {
