@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from celery import Task, group, shared_task, signals
+from celery.contrib.abortable import AbortableTask
 from celery.exceptions import Ignore, Reject, SoftTimeLimitExceeded
 from ledger import Ledger
 
@@ -219,3 +220,31 @@ app.task(name="shop.work_late", acks_late=True)(work)
 
 if os.environ["SHOP_LIBRARY"] != "celery":
     app.conf.include = ["shop_steps"]
+
+
+@app.task(bind=True, base=AbortableTask)
+def abortable(self: Any, name: str) -> str:
+    self.update_state(state="PROGRESS")
+    ledger.add(name)
+    while not self.is_aborted():
+        time.sleep(0.05)
+    return "stopped"
+
+
+@app.task(bind=True)
+def retry_last(self: Any, name: str) -> None:
+    if ledger.add(name, "retry") == 1:
+        for _ in range(3):
+            note.apply_async(("other", name), priority=3)
+        self.retry(countdown=0, priority=9)
+
+
+@app.task(rate_limit="1/m")
+def rare(value: Any) -> Any:
+    return value
+
+
+@app.task(acks_late=True, acks_on_failure_or_timeout=False, acks_on_timeout=False, time_limit=1)
+def slow_once(name: str) -> str:
+    time.sleep(60 if ledger.add(name) == 1 else 0)
+    return "in time"

@@ -83,8 +83,8 @@ def test_a_rate_limit_covers_all_workers(deploy: Deploy) -> None:
     assert "rate_limit 1/h of shop.add applies to all workers" in shop.log()
 
 
-def test_a_topic_exchange_and_priorities(deploy: Deploy, caplog: pytest.LogCaptureFixture) -> None:
-    shop = deploy()
+def test_a_topic_exchange_and_priorities(deploy: Deploy) -> None:
+    shop = deploy(broker_transport_options={"priority_order": "amqp"})
     shop.app.conf.task_queues = [Queue(shop.queue, Exchange("media", "topic"), "video.#")]
     result = shop.send("flaky", "routed", 1, exchange="media", routing_key="video.hd")
     with pytest.raises(exceptions.ImproperlyConfigured, match=r"No queue is bound .* 'audio'"):
@@ -95,7 +95,6 @@ def test_a_topic_exchange_and_priorities(deploy: Deploy, caplog: pytest.LogCaptu
         assert connection.default_channel.queue_declare(shop.queue, passive=True).message_count == 4
     shop.start_worker("-P", "solo")
     assert (get(result), shop.await_entries("order", 3)) == ("sent", [200, 3, None])
-    assert caplog.text.count("priority_order") == 1
 
 
 def test_an_encrypted_file_and_a_content_type_that_is_not_accepted(deploy: Deploy, tmp_path: Path) -> None:

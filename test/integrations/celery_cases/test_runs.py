@@ -3,8 +3,9 @@
 from collections.abc import Callable
 
 import pytest
-from celery import VERSION, chord, exceptions
+from celery import VERSION, chord, exceptions, group
 from deployment import PATIENCE_S, Deployment, eventually, get, is_running
+from flowfabric.celery import batching
 
 
 @pytest.fixture(scope="module", params=["adapter", "adapter+redis"])
@@ -179,3 +180,25 @@ def test_a_steps_timeout_kills_its_process(shop: Deployment) -> None:
 def test_a_crash_shows_the_interrupted_step(shop: Deployment) -> None:
     run = shop.await_status(shop.send("crash_in_step", "crash in step").id, "failed")
     assert [(step.name, step.status) for step in run.steps()] == [("crash", "interrupted")]
+
+
+def test_a_group_is_sent_in_batches_unless_its_members_come_slowly(
+    deploy: Callable[..., Deployment], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shop = deploy()
+    shop.start_worker()
+    store, sizes = shop.app.backend.store, []
+    submit = store.submit_calls
+    monkeypatch.setattr(store, "submit_calls", lambda calls: sizes.append(len(calls)) or submit(calls))
+    monkeypatch.setattr(batching, "BURST_S", 60)
+    result = group([shop.s("echo", number) for number in range(249)] + [shop.s("fail", "last")], app=shop.app)()
+    assert sum(sizes) == 250 and max(sizes) == 100
+    assert repr(get(result, propagate=False)) == repr([*range(249), KeyError("last")])
+
+    def members():
+        for number in range(6):
+            yield shop.s("note", number, "slow")
+            shop.await_entries("slow", number - 2)  # Celery reads ahead
+
+    monkeypatch.setattr(batching, "BURST_S", 0)
+    assert get(group(members(), app=shop.app)()) == [*range(6)]

@@ -1,5 +1,6 @@
 """The Celery application, which selects the adapter's parts by its URLs."""
 
+from contextvars import ContextVar
 from typing import Any
 
 import celery
@@ -7,12 +8,16 @@ from kombu.serialization import dumps
 from kombu.transport import TRANSPORT_ALIASES
 
 from .._client.recording import UNSENT_ID, as_part_of_call, current_recorder
+from .batching import batching
 from .results.backend import Backend
-from .store import SCHEME, is_flowfabric_url
+from .settings import check_backend_settings, check_broker_settings, check_failover, priority_order
+from .store import SCHEME, is_flowfabric_url, store_options
 from .transport import list_bindings
 from .unsupported import check_result_backend
 
 TRANSPORT_ALIASES[SCHEME] = "flowfabric.celery.transport:Transport"
+
+is_sending = ContextVar("flowfabric.celery.is_sending", default=False)  # inside `send_task`
 
 
 class Celery(celery.Celery):
@@ -41,10 +46,13 @@ class Celery(celery.Celery):
 
     def send_task(self, name: str, args: Any = None, kwargs: Any = None, *more: Any, **options: Any) -> Any:
         """A replay of a task with steps does not repeat the call, unless the caller has chosen the message's ID."""
-        has_id = len(more) > 2 or options.get("task_id")  # as in a canvas, whose caller would hold an unused ID
-        recorder = current_recorder() if not has_id and is_flowfabric_url(self.conf.broker_write_url) else None
-        if recorder is None:
+        if not is_flowfabric_url(self.conf.broker_write_url):
             return super().send_task(name, args, kwargs, *more, **options)
+        options["retry"] = False  # the store's client retries, for `outage_timeout`
+        has_id = len(more) > 2 or options.get("task_id")  # as in a canvas, whose caller would hold an unused ID
+        recorder = None if has_id else current_recorder()
+        if recorder is None:
+            return self._send_message(name, args, kwargs, *more, **options)
         body = dumps([args, kwargs], options.get("serializer") or self.conf.task_serializer)[2]
         calls, after = [(f"delay {name}", None, body if isinstance(body, str) else body.hex())], recorder.position()
         if recorded := recorder.match(calls, UNSENT_ID):
@@ -52,14 +60,28 @@ class Celery(celery.Celery):
             result.ignored = options.get("ignore_result", False)
             return result
         with as_part_of_call():
-            result = super().send_task(name, args, kwargs, *more, **options)
+            result = self._send_message(name, args, kwargs, *more, **options)
         recorder.remember(calls, [result.id], after)
         return result
 
+    def producer_or_acquire(self, producer: Any = None) -> Any:
+        """A group holds a producer while it sends its members, and each `send_task` then holds that producer again."""
+        holding = super().producer_or_acquire(producer)
+        return holding if is_sending.get() else batching(holding)
+
+    def _send_message(self, *args: Any, **options: Any) -> Any:
+        token = is_sending.set(True)
+        try:
+            return super().send_task(*args, **options)
+        finally:
+            is_sending.reset(token)
+
     def _connection(self, url: Any, *args: Any, **options: Any) -> Any:
+        check_failover(url)
         if is_flowfabric_url(url):  # kombu cannot parse every store's URL, so it travels as an option
-            own = {"url": url, "bindings": list_bindings(self.amqp.queues.values())}
-            own["event_exchange"] = self.conf.event_exchange
+            check_broker_settings(self)
+            own = store_options(self.conf) | {"url": url, "bindings": list_bindings(self.amqp.queues.values())}
+            own |= {"event_exchange": self.conf.event_exchange, "priority_order": priority_order(self)}
             options |= {"transport": SCHEME, "transport_options": (options.get("transport_options") or {}) | own}
             url = f"{SCHEME}://"
         return super()._connection(url, *args, **options)
@@ -68,4 +90,8 @@ class Celery(celery.Celery):
         backend = self.backend_cls or self.conf.result_backend
         if is_flowfabric_url(self.conf.broker_write_url):
             check_result_backend(backend, self.conf.broker_write_url)
-        return Backend(app=self) if is_flowfabric_url(backend) else super()._get_backend()
+        if not is_flowfabric_url(backend):
+            return super()._get_backend()
+        check_broker_settings(self)  # a program may only read results
+        check_backend_settings(self.conf)
+        return Backend(app=self)

@@ -3,7 +3,7 @@
 from celery.exceptions import TaskRevokedError, TimeLimitExceeded, WorkerLostError
 
 from .._encryption.responses import decrypt_description
-from .revocation import ANNOUNCED, REVOKED
+from .revocation import ANNOUNCED, EXPIRED, REVOKED
 from .store import Fields, Store
 
 REPORTED = {"reported_to_celery": True}  # the details of an error that has reached the backend and the errbacks
@@ -16,6 +16,8 @@ def unreported_error(store: Store, run: Fields) -> Exception | None:
     found: Exception | None
     if run["status"] == "cancelled":
         found = TaskRevokedError(reason.removesuffix(ANNOUNCED) or REVOKED)
+    elif run["status"] == "timed_out" and "started_at" not in run:
+        found = TaskRevokedError(EXPIRED)
     elif run["status"] not in ("failed", "timed_out"):
         found = None
     elif "max_reclaims_exceeded" in (error.get("type"), reason):

@@ -13,9 +13,10 @@ from typing import Any
 from celery.utils.time import maybe_iso8601, maybe_make_aware
 from kombu.compression import decompress
 
+from .._definition.start_window import Expiry, read_expiry
 from ..call import Options
-from .payloads import pack, unpack, unwrap, wrap
-from .store import ID_TAG, Fields, Store
+from .payloads import REPR_OPTIONS, conceal, hides_arguments, pack, unpack, unwrap, wrap
+from .store import ID_TAG, Fields, Store, make_call
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,18 +29,32 @@ class Message:
     def start_at(self) -> float | None:
         return read_time(self.headers.get("eta"))
 
-    def submit(self, store: Store) -> None:
+    def expiry(self) -> Expiry | None:
+        """The store drops an expired task without using its rate limit. The worker checks the other cases."""
+        time = maybe_iso8601(self.headers.get("expires"))
+        if not (time and time.tzinfo) or time.timestamp() < (self.start_at() or 0) + 0.002:
+            return None
+        return read_expiry(time)
+
+    def options(self) -> Options:
         task_id, start_at = str(self.headers["id"]), self.start_at()
-        options = Options(
+        return Options(
             self.queue,
             key=task_id,
             unique_until="1ms",  # Celery executes every message, even if its ID was used before
             priority=self.priority,
             tags={ID_TAG: task_id},
             start_at_ms=None if start_at is None else max(0, math.ceil(start_at * 1000)),
+            expiry=self.expiry(),
         )
-        if store.submit(self.headers["task"], self.input, options).existed:
-            store.submit(self.headers["task"], self.input, dataclasses.replace(options, key=None, unique_until=None))
+
+
+def submit_messages(store: Store, messages: list[Message]) -> None:
+    calls = [make_call(one.headers["task"], one.input, one.options()) for one in messages]
+    for message, call, run in zip(messages, calls, store.submit_calls(calls), strict=True):
+        if run.existed:
+            store.submit(call.task, message.input, dataclasses.replace(call.options, key=None, unique_until=None))
+        store.note_sent(str(message.headers["id"]), None if run.existed else run.id)
 
 
 def read_time(text: str | None, zone: datetime.tzinfo | None = None) -> float | None:
@@ -53,8 +68,19 @@ def encode_input(message: Fields) -> Fields:
     if compression := headers.pop("compression", None):
         data = decompress(data, compression)
     body = wrap(message["content-type"], message["content-encoding"], data)
+    has_canvas = isinstance(body, list) and any(body[-1].values())
+    if hides_arguments(message["properties"]) or (has_canvas and hides_arguments(body[-1])):
+        body = conceal(message["content-type"], message["content-encoding"], data)
     fields = dict(zip(("args", "kwargs", "canvas"), body, strict=True)) if isinstance(body, list) else {"body": body}
     return fields | {"message": pack({"headers": headers, "properties": message["properties"]})}
+
+
+def keep_arguments_hidden(retry: Fields, request: Fields) -> None:
+    """Celery doesn't pass `argsrepr` on to a retry."""
+    for name in REPR_OPTIONS:
+        shown = request.get("properties", {}).get(name)
+        if shown is not None and retry["properties"].get(name) is None:
+            retry["headers"][name] = retry["properties"][name] = shown
 
 
 def decode_message(fields: Fields, task: str, default_id: str, queue: str) -> tuple[Fields, Fields]:

@@ -11,6 +11,7 @@ from .store import Fields
 
 JSON = "application/json"
 ENCODED = "$encoded"
+REPR_OPTIONS = ("argsrepr", "kwargsrepr")
 
 
 def wrap(content_type: str | None, encoding: str | None, data: str | bytes) -> Any:
@@ -22,13 +23,25 @@ def wrap(content_type: str | None, encoding: str | None, data: str | bytes) -> A
             pass  # Python allows NaN and lone surrogates, but JSON does not
         else:
             return value
+    return conceal(content_type, encoding, data)
+
+
+def conceal(content_type: str | None, encoding: str | None, data: str | bytes) -> Fields:
+    """Base64 also keeps a value out of the console and the search index. It is no encryption."""
     content = base64.b64encode(data.encode() if isinstance(data, str) else data).decode()
     return {ENCODED: {"content_type": content_type, "content_encoding": encoding, "base64": content}}
 
 
-def pack(fields: Fields, serializer: str = "json") -> Fields:
-    packed: Fields = wrap(*serialization.dumps(fields, serializer))
+def pack(fields: Fields, serializer: str = "json", *, is_hidden: bool = False) -> Fields:
+    packed: Fields = (conceal if is_hidden else wrap)(*serialization.dumps(fields, serializer))
     return packed
+
+
+def hides_arguments(value: Any) -> bool:
+    """Whether a message's properties, or a signature at any depth, replace the arguments in logs and monitors."""
+    if isinstance(value, dict):
+        return any(value.get(name) is not None for name in REPR_OPTIONS) or any(map(hides_arguments, value.values()))
+    return isinstance(value, list | tuple) and any(map(hides_arguments, value))
 
 
 def accepted_types(app: Any) -> Collection[str]:

@@ -26,6 +26,7 @@ ID_TAG = "celery.id"
 RECORD_TASK = "celery.record"  # also its queue
 APP_OPTIONS = ("token", "encryption_keys", "outage_timeout")
 PAGE_RUNS = 20
+MAX_SENT = 20_000
 DAY_S = 86_400
 FINISHED = ("completed", "failed", "cancelled", "timed_out")
 URL_ADVICE = (
@@ -60,6 +61,7 @@ def translating_outages() -> Iterator[None]:
 class Store:
     def __init__(self, url: str, options: Mapping[str, Any]) -> None:
         self.client = create_app(url, options).client
+        self.sent: dict[str, str | None] = {}  # run IDs by task ID
 
     def get(self, path: str, wait_ms: int = 0, **query: object) -> Fields:
         text = urllib.parse.urlencode(query | ({"wait": f"{wait_ms}ms"} if wait_ms else {}))
@@ -68,12 +70,17 @@ class Store:
         return response
 
     def submit(self, task: str, value: Fields, options: Options, retention_s: float = 0, **call: Any) -> Run[Any]:
-        policy: Fields = {"auto_reclaim_delay_ms": 0}
-        if retention_s:
-            policy["stream_policy"] = {"retention_ttl_ms": round(retention_s * 1000)}
-        call |= {"task": task, "input": to_text(value), "options": options, "policy": policy, "definition": None}
+        return self.submit_calls([make_call(task, value, options, retention_s, **call)])[0]
+
+    def submit_calls(self, calls: list[Call[Any]]) -> list[Run[Any]]:
         with translating_outages():
-            return self.client.perform(submit_calls(self.client, [Call[Any](returns=lambda: Any, **call)]))[0]
+            return self.client.perform(submit_calls(self.client, calls))
+
+    def note_sent(self, task_id: str, run_id: str | None) -> None:
+        """Waiting for a task that this process has sent then needs no search for its run."""
+        if len(self.sent) >= MAX_SENT:
+            self.sent.clear()
+        self.sent[task_id] = run_id
 
     def list_runs(self, **query: object) -> Iterator[Fields]:
         """Newest first."""
@@ -97,6 +104,14 @@ class Store:
         return record and self.read_record(record["id"])
 
 
+def make_call(task: str, value: Fields, options: Options, retention_s: float = 0, **call: Any) -> Call[Any]:
+    policy: Fields = {"auto_reclaim_delay_ms": 0}
+    if retention_s:
+        policy["stream_policy"] = {"retention_ttl_ms": round(retention_s * 1000)}
+    call |= {"task": task, "input": to_text(value), "options": options, "policy": policy, "definition": None}
+    return Call[Any](returns=lambda: Any, **call)
+
+
 def to_text(value: object) -> str:
     return json.dumps(value, separators=(",", ":"))
 
@@ -114,4 +129,12 @@ def store_of(app: Any) -> Store:
     url = app.conf.broker_write_url
     if not is_flowfabric_url(url):
         raise ImproperlyConfigured(f'The result backend "{SCHEME}" needs a FlowFabric broker_url. {URL_ADVICE}')
-    return get_store(url, app.conf.broker_transport_options)
+    return get_store(url, store_options(app.conf))
+
+
+def store_options(conf: Any) -> Fields:
+    """An application that turns off `task_publish_retry` wants an error as soon as a connection would time out."""
+    options = dict(conf.broker_transport_options or {})
+    if not conf.task_publish_retry and conf.broker_connection_timeout:
+        options.setdefault("outage_timeout", conf.broker_connection_timeout)
+    return options

@@ -1,35 +1,30 @@
 """A kombu transport. Each task message becomes a run, and a worker's bootstep delivers runs as messages."""
 
 import functools
-import logging
 from collections.abc import Iterable
 from typing import Any, NoReturn, Protocol
 
 from celery.exceptions import ImproperlyConfigured
+from kombu.exceptions import OperationalError
 from kombu.transport import virtual
 
 from .._client.recording import is_part_of_call
 from .._definition.names import check_queue
 from ..context import running_step
-from .delivery import delivery_from
-from .messages import Message, encode_input
+from . import batching
+from .delivery import Delivery, delivery_from
+from .messages import Message, encode_input, keep_arguments_hidden
 from .remote.events import Listener, outbox_of
 from .revocation import purge
+from .settings import unstated_priority_order
 from .store import SCHEME, Fields, Store, get_store
 from .unsupported import check_exchange, unsupported
 
-log = logging.getLogger("flowfabric")
-
 LAST_REDIS_PRIORITY = 9
-NO_PRIORITY_ORDER = (
-    "A task has a priority, and the highest number starts first, as on RabbitMQ. Redis has the opposite order. "
-    'Set "priority_order" to "amqp" or "redis" in broker_transport_options.'
-)
 
 
-@functools.cache
-def warn_once(message: str) -> None:
-    log.warning("%s", message)
+class StoreUnavailable(OperationalError):
+    """kombu retries a connection after this error. It is never raised for a message, which may have been stored."""
 
 
 def list_bindings(queues: Iterable[Any]) -> list[tuple[str, str, str, str]]:
@@ -59,8 +54,6 @@ class Channel(virtual.Channel):
         self._transport: Any = connection
         settings = connection.client.transport_options
         self._priority_order = settings.get("priority_order")
-        if self._priority_order not in (None, "amqp", "redis"):
-            raise ImproperlyConfigured(f'Invalid priority_order {self._priority_order!r}. Use "amqp" or "redis".')
         for queue, exchange, kind, routing_key in settings.get("bindings", ()):
             self.exchange_declare(exchange, kind)
             if kind in self.exchange_types:
@@ -86,9 +79,12 @@ class Channel(virtual.Channel):
         if message["content-type"] == "application/data":
             raise unsupported("message signing")
         route = message["properties"]["delivery_info"] = {"exchange": exchange, "routing_key": routing_key}
-        priority, fields = self._run_priority(message["properties"]["priority"]), encode_input(message)
         delivery = delivery_from(self._store)
         retried = delivery if delivery and delivery.is_retried_by(headers) else None
+        if retried:
+            keep_arguments_hidden(message, retried.request)
+        priority, fields = self._run_priority(message, delivery), encode_input(message)
+        stays = retried and retried.may_retry_in_place and retried.allows_priority(message["properties"]["priority"])
         if retried and running_step.get():  # the step would fail this run, and a new run would repeat the saved steps
             advice = "Give the step its own retries with current_task().options(retries=3), or raise Snooze."
             raise unsupported("self.retry inside a step", advice)
@@ -100,10 +96,10 @@ class Channel(virtual.Channel):
             delivery.sent_outside_step = headers["task"]
         for queue in queues:
             outgoing = Message(headers, check_queue(queue, "queue"), priority, fields)
-            if retried and retried.may_retry_in_place and queue == retried.queue and not retried.retry:
+            if retried and stays and queue == retried.queue and not retried.retry:
                 retried.retry = outgoing
             else:
-                outgoing.submit(self._store)
+                batching.send(self._store, outgoing)
 
     def basic_consume(self, queue: str, no_ack: bool, callback: Any, consumer_tag: str, **options: Any) -> None:
         transport = self._transport
@@ -148,11 +144,12 @@ class Channel(virtual.Channel):
         problem = f"No queue is bound to the exchange {exchange!r} with the routing key {routing_key!r}"
         raise ImproperlyConfigured(f"{problem}. Add the queue to this application's task_queues.")
 
-    def _run_priority(self, priority: Any) -> int:
-        if priority and not self._priority_order:
-            warn_once(NO_PRIORITY_ORDER)
-        number = max(0, int(priority or 0))
-        return LAST_REDIS_PRIORITY - number if self._priority_order == "redis" else number
+    def _run_priority(self, message: Fields, delivery: Delivery | None) -> int:
+        number = max(0, int(message["properties"]["priority"] or 0))
+        # A running task that has a priority was sent in RabbitMQ's order, if it was sent without a stated one.
+        if number and not self._priority_order and not (delivery and delivery.priority()):
+            raise unstated_priority_order(message["headers"]["task"], number)
+        return max(0, LAST_REDIS_PRIORITY - number) if self._priority_order == "redis" else number
 
 
 class Transport(virtual.Transport):
@@ -161,6 +158,7 @@ class Transport(virtual.Transport):
     can_parse_url = True
     driver_type = driver_name = SCHEME
     implements = virtual.Transport.implements.extend(asynchronous=True)
+    connection_errors: Any = (*virtual.Transport.connection_errors, StoreUnavailable)
     source: Source | None = None
 
     @functools.cached_property
@@ -170,7 +168,10 @@ class Transport(virtual.Transport):
 
     def establish_connection(self) -> Any:
         if not self.source:  # a worker waits for the store by itself
-            self.store.get("/healthz")  # health checks expect `ensure_connection` to fail during an outage
+            try:
+                self.store.get("/healthz")  # health checks expect `ensure_connection` to fail during an outage
+            except OperationalError as outage:
+                raise StoreUnavailable(str(outage)) from outage
         return super().establish_connection()
 
     def drain_events(self, connection: Any, timeout: float | None = None, **_options: Any) -> None:

@@ -3,6 +3,7 @@
 import os
 from typing import Any
 
+import click
 from celery.app.task import Task
 from celery.bootsteps import ConsumerStep
 from celery.exceptions import ImproperlyConfigured
@@ -14,9 +15,12 @@ KEEP_A_BROKER = "Remove it, or keep a message broker for this application."
 POOLS = {f"celery.concurrency.{name}": name for name in ("prefork", "gevent", "thread", "solo")}
 
 
+class BadSetting(click.ClickException, ImproperlyConfigured):
+    """The `celery` command prints it without a traceback."""
+
+
 def unsupported(feature: str, alternative: str = KEEP_A_BROKER) -> Exception:
-    error: Exception = ImproperlyConfigured(f"FlowFabric does not support {feature}. {alternative}")
-    return error
+    return BadSetting(f"FlowFabric does not support {feature}. {alternative}")
 
 
 def check_result_backend(backend: Any, broker: str) -> None:

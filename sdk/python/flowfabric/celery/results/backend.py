@@ -9,7 +9,7 @@ from celery.backends.base import BaseBackend
 from celery.result import result_from_tuple
 
 from ..delivery import delivery_from
-from ..payloads import pack, unpack
+from ..payloads import hides_arguments, pack, unpack
 from ..store import DAY_S, ID_TAG, SCHEME, Store, store_of
 from . import chords
 from .large_values import shrink
@@ -24,6 +24,7 @@ MIN_FAILURE_RETENTION_S = 14 * DAY_S
 
 class Backend(BaseBackend):
     supports_autoexpire = True
+    supports_failure_expires = True
     supports_native_join = True
 
     @functools.cached_property
@@ -36,6 +37,8 @@ class Backend(BaseBackend):
 
     @property
     def failure_retention_s(self) -> float:
+        if (chosen := self.app.conf.get("result_failure_expires")) is not None:
+            return float(self.prepare_expires(chosen) or FOREVER_S)
         return max(self.retention_s, MIN_FAILURE_RETENTION_S)
 
     def as_uri(self, include_password: bool = False) -> str:
@@ -47,14 +50,15 @@ class Backend(BaseBackend):
         self, task_id: str, result: Any, state: str, traceback: Any = None, request: Any = None, **_options: Any
     ) -> Any:
         meta = self._get_result_meta(result, state, traceback, request) | {"task_id": task_id}
-        packed, delivery = pack(meta, self.serializer), delivery_from(self.store)
+        is_hidden = "args" in meta and hides_arguments(getattr(request, "properties", None))  # with result_extended
+        packed, delivery = pack(meta, self.serializer, is_hidden=is_hidden), delivery_from(self.store)
         if not (delivery and delivery.has_id(task_id)):
             self.store.write_record(ID_TAG, task_id, packed, self.retention_s)
             return result
         delivery.state = packed
         # A successor may read this state before the run has completed, and a crash in a hook must not call an errback.
         if delivery.expose_state and (state != states.SUCCESS or any(map(delivery.request.get, FOLLOW_UPS))):
-            delivery.expose_state(shrink(self.store, packed, self.failure_retention_s))
+            delivery.expose_state(shrink(self.store, packed, max(self.retention_s, self.failure_retention_s)))
         return result
 
     def _get_task_meta_for(self, task_id: str) -> Any:
@@ -63,7 +67,8 @@ class Backend(BaseBackend):
         return self.meta_from_decoded(StateReader(self, task_id).read())
 
     def _forget(self, task_id: str) -> None:
-        self.store.write_record(ID_TAG, task_id, None, self.failure_retention_s)
+        self.store.sent.pop(task_id, None)
+        self.store.write_record(ID_TAG, task_id, None, max(self.retention_s, self.failure_retention_s))
 
     # ---- waiting ----
 

@@ -10,7 +10,7 @@ from ...call import MAX_PRIORITY, Options
 from ...context import waiting_for_run
 from ...errors import FlowFabricError
 from ..delivery import delivery_from
-from ..payloads import pack
+from ..payloads import hides_arguments, pack
 from ..store import DAY_S, Fields, Store, to_text
 from .large_values import shrink
 
@@ -51,7 +51,8 @@ def signal_collector(backend: Any, request: Any, member: Fields) -> None:
     conf, store, group_id = backend.app.conf, backend.store, str(request.group)
     delivery = delivery_from(store)
     options = Options(delivery.queue if delivery else conf.task_default_queue, key=group_id, priority=MAX_PRIORITY)
-    fields = {"group_id": group_id, "callback": pack({"signature": request.chord}, conf.task_serializer)}
+    callback = pack({"signature": request.chord}, conf.task_serializer, is_hidden=hides_arguments(request.chord))
+    fields = {"group_id": group_id, "callback": callback}
     member["root_id"] = request.root_id and str(request.root_id)
     # A run counts once, even if it executes again after the chord has finished.
     key = hashlib.sha256(f"{delivery and delivery.run_id} {member['id']}".encode()).hexdigest()[:32]

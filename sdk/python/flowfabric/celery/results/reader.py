@@ -1,10 +1,12 @@
 """Works out a task's state from the newest run and the newest record that have its ID."""
 
+import contextlib
 import itertools
 import math
 from typing import Any, NamedTuple
 
 from celery import states
+from celery.exceptions import TaskRevokedError
 
 from ..._definition.start_window import utc_time
 from ...errors import RunNotFound
@@ -35,14 +37,32 @@ class StateReader:
     def read(self, wait_s: float = 0) -> Fields:
         """Returns Celery's metadata. If the task has an unfinished run, this first waits for it up to `wait_s`."""
         delivery = delivery_from(self._store)
-        if delivery and delivery.has_id(self._task_id) and delivery.state:
-            meta = self._decode(delivery.state)
-        else:
-            try:
-                meta = self._read_stored(wait_s).meta
-            except RunNotFound:  # retention has just deleted it
-                meta = None
+        meta = self._decode(delivery.state) if delivery and delivery.has_id(self._task_id) else None
+        if not meta or meta["status"] not in states.READY_STATES:  # another process may have stored a newer state
+            with contextlib.suppress(RunNotFound):  # retention has just deleted it
+                meta = self._read_stored(wait_s).meta or meta
         return meta or {"status": states.PENDING, "result": None}
+
+    def await_success(self, wait_s: float) -> Fields | None:
+        """Takes one request, if this process has sent the task. None means that the caller has to use `read`."""
+        if not (run_id := self._store.sent.get(self._task_id)):
+            return None
+        with contextlib.suppress(RunNotFound):
+            run = self._fetch_run(run_id, wait_s)
+            if run["status"] not in FINISHED:
+                return None
+            if (state := self._result_of(run)) and state.status() == states.SUCCESS:
+                self._store.sent.pop(self._task_id, None)
+                return state.meta
+        self._store.sent.pop(self._task_id, None)
+        return None
+
+    def _fetch_run(self, run_id: str, wait_s: float) -> Fields:
+        return self._store.get(f"/v1/runs/{run_id}", math.ceil(min(wait_s, MAX_WAIT_S) * 1000), input="false")
+
+    def _result_of(self, run: Fields) -> State | None:
+        result = run["status"] == "completed" and self._store.client.keys.decrypt(run.get("result"), "result")
+        return State(self._decode(result), run["finished_at"]) if result else None
 
     def _read_stored(self, wait_s: float) -> State:
         listed = list(itertools.islice(self._store.list_runs(tag=f"{ID_TAG}={self._task_id}"), PAGE_RUNS))
@@ -61,11 +81,9 @@ class StateReader:
 
     def _read_run(self, run_id: str, wait_s: float) -> State:
         keys = self._store.client.keys
-        run = self._store.get(f"/v1/runs/{run_id}", math.ceil(min(wait_s, MAX_WAIT_S) * 1000), input="false")
-        if run["status"] == "completed" and (result := keys.decrypt(run.get("result"), "result")):
-            state = State(self._decode(result), run["finished_at"])
-            if state.status() in states.READY_STATES:
-                return state
+        run = self._fetch_run(run_id, wait_s)
+        if (state := self._result_of(run)) and state.status() in states.READY_STATES:
+            return state
         if error := unreported_error(self._store, run):
             return State(self._describe_ending(run, error), run["finished_at"])
         exposed = self._store.get(f"/v1/runs/{run_id}/values/{STATE_VALUE}") if "started_at" in run else {}
@@ -79,7 +97,7 @@ class StateReader:
     def _describe_ending(self, run: Fields, error: Exception) -> Fields:
         return {
             "task_id": self._task_id,
-            "status": states.REVOKED if run["status"] == "cancelled" else states.FAILURE,
+            "status": states.REVOKED if isinstance(error, TaskRevokedError) else states.FAILURE,
             "result": error,
             "traceback": None,
             "children": [],

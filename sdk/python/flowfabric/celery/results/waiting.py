@@ -15,6 +15,10 @@ FIRST_PAUSE_S = 0.004
 MAX_UNFINISHED_READS = 20  # in one interval
 
 
+def time_until(moment: float) -> float:
+    return max(0, moment - time.monotonic())
+
+
 def await_tasks(
     backend: Any,
     task_ids: Iterable[str],
@@ -30,7 +34,12 @@ def await_tasks(
     reported: dict[str, Fields] = {}
     while True:
         began = time.monotonic()
-        wait_s = max(0, min(interval, deadline - began))
+        round_end = min(began + interval, deadline)
+        while pending and (meta := StateReader(backend, pending[0]).await_success(time_until(round_end))):
+            if on_message:
+                on_message(backend.meta_from_decoded(dict(meta)))
+            yield pending.popleft(), backend.meta_from_decoded(meta)
+        wait_s = time_until(round_end)
         unfinished: list[str] = []
         while pending and len(unfinished) < MAX_UNFINISHED_READS:
             task_id = pending.popleft()
@@ -49,5 +58,5 @@ def await_tasks(
             on_interval()
         if time.monotonic() >= deadline:
             raise exceptions.TimeoutError(f"Task {unfinished[0]} has not finished after {timeout:g} seconds.")
-        time.sleep(max(0, min(began + pause_s, deadline) - time.monotonic()))  # a task may have no run to wait for yet
+        time.sleep(time_until(min(began + pause_s, deadline)))  # a task may have no run to wait for yet
         pause_s = min(pause_s * 1.5, interval)

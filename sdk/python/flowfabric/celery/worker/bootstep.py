@@ -5,14 +5,14 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import click
 from celery import bootsteps, signals
 from celery.exceptions import ImproperlyConfigured
 
 from ...errors import FlowFabricError
 from ..delivery import current_delivery
+from ..settings import check_worker_settings
 from ..store import DAY_S, is_flowfabric_url
-from ..unsupported import check_worker
+from ..unsupported import BadSetting, check_worker
 from .consumer import Consumer
 from .definitions import define_tasks, read_rate
 from .internals import REQUIRED_STEPS, CeleryWorker
@@ -21,16 +21,12 @@ from .shutdown import drain
 from .supervisor import CHECK_S
 
 
-class CannotStart(click.ClickException, ImproperlyConfigured):
-    """`celery worker` prints it without a traceback."""
-
-
 @contextlib.contextmanager
 def explaining_bad_settings() -> Iterator[None]:
     try:
         yield
     except (ImproperlyConfigured, FlowFabricError) as error:
-        raise CannotStart(f"Cannot start the worker: {error}") from error
+        raise BadSetting(f"Cannot start the worker: {error}") from error
 
 
 class Checks(bootsteps.Step):
@@ -40,6 +36,7 @@ class Checks(bootsteps.Step):
         if is_flowfabric_url(parent.app.conf.broker_read_url):
             with explaining_bad_settings():
                 check_worker(parent)
+                check_worker_settings(parent.app)
                 for task in parent.app.tasks.values():
                     read_rate(task)
 

@@ -5,6 +5,7 @@ import os
 from ...app import worker_options
 from ...worker import RELEASE_S, Worker
 from ..remote.events import outbox_of
+from ..settings import queue_order
 from ..store import RECORD_TASK
 from .commands import Commands
 from .definitions import define_tasks
@@ -21,10 +22,11 @@ class Consumer(Worker):
     def __init__(self, node: Node, worker: CeleryWorker) -> None:
         """Call it before the pool forks."""
         define_tasks(node)
-        self._node, self._worker = node, worker
+        self._node, self._worker, self._queue_order = node, worker, queue_order(node.app)
         lease = node.app.conf.broker_transport_options.get("lease", "15s")
         options = worker_options(self._queue_names(), threads=max(1, worker.capacity()), lease=lease)
         super().__init__(node.definitions.client, node.definitions.tasks, health_addr=None, _name=node.name, **options)
+        self._dispatcher.keeps_queue_order = self._queue_order != "round_robin"
         node.worker_id = self._leases.worker_id
         nodes[node.worker_id] = node
         if not worker.forks:
@@ -76,7 +78,8 @@ class Consumer(Worker):
         """The tasks are isolated only so that the feeder gets their runs."""
 
     def _queue_names(self) -> list[str]:
-        return [*sorted(self._worker.queue_names()), RECORD_TASK]
+        names = self._worker.queue_names()
+        return [RECORD_TASK, *(names if self._queue_order == "priority" else sorted(names))]
 
     def _start_claiming(self) -> None:
         self._is_claiming = not self._node.is_closed()

@@ -17,7 +17,7 @@ from ...runtime.machine.invocation import Invocation
 from ...task import NO_OPTIONS, Task
 from ..delivery import Delivery, current_delivery
 from ..endings import REPORTED
-from ..messages import decode_body, decode_headers
+from ..messages import decode_body, decode_headers, submit_messages
 from ..payloads import unpack
 from ..results.backend import Backend
 from ..results.large_values import expand
@@ -59,7 +59,13 @@ class Execution:
         self.result: TraceResult | None = None  # for Celery's Request
         self.rejection: Exception | None = None  # which Celery's Request has to report before the run ends
         self.delivery = Delivery(
-            node.store, run.run_id, run.claim["queue"], request, journal.expose_state, journal.has_capacity_for_retry()
+            node.store,
+            run.run_id,
+            run.claim["queue"],
+            request,
+            journal.expose_state,
+            journal.has_capacity_for_retry(),
+            journal.has_steps,
         )
         self._node = node
         self._run = run
@@ -90,7 +96,7 @@ class Execution:
             self._journal.save_retry(retry.input)
             self.end_attempt(error.exc or error, retry_in_s=(retry.start_at() or 0) - time.time())
         elif retry:  # the task caught Retry or passed throw=False, so this run has an outcome of its own
-            retry.submit(self._node.store)
+            submit_messages(self._node.store, [retry])
         if state == states.REJECTED:
             self.end_attempt(error, retry_in_s=0)
         elif state == states.FAILURE:

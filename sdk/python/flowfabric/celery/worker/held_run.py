@@ -310,10 +310,17 @@ class HeldRun:
         has_stored_timeout = isinstance(error, TimeLimitExceeded) and not self._worker.is_terminating()
         if delivery.retry:
             execution.finish(states.RETRY, Retry(exc=error))
+        elif has_stored_timeout and requeues_after_timeout(self.task):
+            self._end("finish", ending_fields(error, retry_in_s=0, is_reported=True))
         elif delivery.is_failure_reported or has_stored_timeout:
             self._end("finish", ending_fields(error, is_reported=True))
         elif not (is_lost and self.task.acks_late):
             execution.report_and_fail(error)
+
+
+def requeues_after_timeout(task: Any) -> bool:
+    """Celery 5.6 has only the combined option."""
+    return bool(task.acks_late and not getattr(task, "acks_on_timeout", task.acks_on_failure_or_timeout))
 
 
 def fail_malformed(job: Job, error: Exception) -> None:

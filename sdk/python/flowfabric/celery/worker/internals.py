@@ -173,10 +173,11 @@ class CeleryWorker:
             return int(self.pool.limit)
         return int(self.pool.num_processes if self.forks else pool.size)
 
-    def queue_names(self) -> set[str]:
+    def queue_names(self) -> list[str]:
         """These change with the commands add_consumer and cancel_consumer."""
         consumer = self._consumer.task_consumer
-        return {queue.name for queue in (consumer.queues if consumer else self.app.amqp.queues.consume_from.values())}
+        queues = consumer.queues if consumer else self.app.amqp.queues.consume_from.values()
+        return [*dict.fromkeys(queue.name for queue in list(queues))]
 
     # ---- delivering ----
 

@@ -63,6 +63,11 @@ class Journal:
             return self._has_other_steps
         return any(step.seq > retry.seq and step.id[0] != CALLS_STEP for step in list(steps.values()))
 
+    def has_steps(self) -> bool:
+        """Of the task's own code, including those of this invocation."""
+        own = STARTED_STEP, RETRY_STEP, CALLS_STEP
+        return any(name not in own for name, _ in list(self._invocation.history.steps))
+
     def has_started(self) -> bool:
         return self._start_records % 2 == 1
 

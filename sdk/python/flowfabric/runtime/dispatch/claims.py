@@ -36,12 +36,12 @@ class Slots:
 class Source:
     """The queues and tasks from which one kind of slots is filled."""
 
-    def __init__(self, slots: Slots, queues: list[str], tasks: list[str]) -> None:
+    def __init__(self, slots: Slots, queues: QueueOrder, tasks: list[str]) -> None:
         self.slots = slots
         self.reserved = 0  # slots that claims in flight may fill, and claimed runs that wait for a slot
         self.has_backlog = False  # the last claim got all that it asked for
         self.is_retired = False
-        self.queues = QueueOrder(queues)
+        self.queues = queues
         self.tasks = tasks
         self.tasks_text = ENCODER.encode(tasks)  # an app can have hundreds, and every claim lists them
 
@@ -71,14 +71,15 @@ class Claim(NamedTuple):
 
 
 def plan_sources(
-    definitions: Collection[Definition], queues: Collection[str], slots: Mapping[bool, Slots]
+    definitions: Collection[Definition], queues: Collection[str], slots: Mapping[bool, Slots], keeps_order: bool
 ) -> Iterator[Source]:
     """`slots` is keyed by `uses_async_slot`. A queue with both kinds of tasks is read when sync slots are free."""
     is_async: dict[str, bool] = {}
     for definition in definitions:
         is_async[definition.queue] = is_async.get(definition.queue, True) and definition.uses_async_slot()
-    slots_of = {queue: slots[is_async.get(queue, all(is_async.values()))] for queue in sorted(queues or is_async)}
+    ordered = queues if keeps_order else sorted(queues or is_async)
+    slots_of = {queue: slots[is_async.get(queue, all(is_async.values()))] for queue in ordered}
     for kind in dict.fromkeys(slots_of.values()):
         its_queues = [queue for queue in slots_of if slots_of[queue] is kind]
         its_tasks = [definition.name for definition in definitions if slots_of.get(definition.queue) is kind]
-        yield Source(kind, its_queues, its_tasks)
+        yield Source(kind, QueueOrder(its_queues, keeps_order), its_tasks)

@@ -45,6 +45,8 @@ RETRY_S = 1.0
 
 
 class Dispatcher(BaseHost):
+    keeps_queue_order = False  # each queue is emptied before the next, instead of taking turns
+
     def __init__(
         self,
         client: Client,
@@ -120,7 +122,8 @@ class Dispatcher(BaseHost):
         with self._lock:
             self._queues = queues
             retired = self._retire_claimers()
-            for source in () if self._is_stopping else plan_sources(definitions, queues, self._slots):
+            sources = plan_sources(definitions, queues, self._slots, self.keeps_queue_order)
+            for source in () if self._is_stopping else sources:
                 link = Link(self.client.place)
                 thread = threading.Thread(target=self._claim_all, args=(source, link), name="flowfabric-claims")
                 thread.daemon = True
