@@ -134,7 +134,8 @@ static int run_published(struct cli *cli, int argc, char **argv) {
   call.limit = limit < PAGE_MAX ? (uint32_t)limit : PAGE_MAX;
   int code = cli_open(cli, CLI_READ);
   if (code != CLI_OK) return code;
-  return args.word_count ? show_event(cli, args.words[0], call.limit) : list_events(cli, &call, limit);
+  if (args.word_count) return show_event(cli, args.words[0], call.limit);
+  return list_events(cli, &call, limit);
 }
 
 const struct cli_verb cli_verb_published = {

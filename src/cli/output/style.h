@@ -10,7 +10,7 @@
 void cli_style_begin(const struct cli *);
 /* The columns that a table may use; 0 = any number. */
 size_t cli_table_width(FILE *out);
-/* The rows of a list without --limit or --all. A pipe gets every row, because a script would miss the note about more. */
+/* The rows of a list without --limit or --all. A pipe gets all, because a script would miss the note about more. */
 int64_t cli_default_limit(const struct cli *);
 
 /* Rewrites each `{fp:7}:UUID` in the text to `7.UUID`. */

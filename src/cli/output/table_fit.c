@@ -1,6 +1,6 @@
 /*
- * Prints a table. On a terminal, wide columns are cut first, and then columns are dropped from the right. An ID is never
- * cut, because people copy it.
+ * Prints a table. On a terminal, wide columns are cut first, and then columns are dropped from the right. An ID is
+ * never cut, because people copy it.
  */
 #include "cli/args.h"
 #include "out.h"
