@@ -37,6 +37,7 @@ const struct caller *caller_new(const struct caller *fields) {
   copy->caller.groups = copy_names(arena, fields->groups);
   copy->caller.limits = limits;
   copy->caller.limit_count = fields->limit_count;
+  copy->caller.may_operate = fields->may_operate;
   return &copy->caller;
 }
 

@@ -22,6 +22,7 @@ struct caller {
   struct ff_strs groups;
   const struct name_limits *limits; /* any one of them may allow a name */
   size_t limit_count;               /* 0 = unlimited */
+  bool may_operate;                 /* it has the scope operate or admin */
 };
 
 /* Returns a deep copy with one reference. Only such copies, caller_anonymous and NULL may be passed below. */

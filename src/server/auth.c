@@ -17,7 +17,8 @@ static void add(struct auth *a, const uint8_t digest[32], unsigned granted) {
   hex_encode(digest, 4, actor + strlen(actor));
   a->tokens = heap_realloc(a->tokens, (a->count + 1) * sizeof *a->tokens);
   a->tokens[a->count].scopes = granted;
-  a->tokens[a->count].caller = caller_new(&(struct caller){.actor = ff_text(actor)});
+  a->tokens[a->count].caller =
+      caller_new(&(struct caller){.actor = ff_text(actor), .may_operate = scopes_operate(granted)});
   memcpy(a->tokens[a->count++].digest, digest, 32);
 }
 

@@ -3,6 +3,7 @@
  */
 #include "engine/background/backlog_groups.h"
 
+#include "op/execution/internal_queue.h"
 #include "op/values/place.h"
 
 enum { GROUPS_MAX = 2000, GROUPS_WITH_KEYS_MAX = 500 };
@@ -46,6 +47,7 @@ struct counted_runs counted_runs_copy(const struct counted_runs *runs, struct ar
 
 void backlog_groups_add(struct backlog_groups *all, const struct counted_runs *runs,
                         struct arena *arena) {
+  if (queue_is_internal(runs->lane_id)) return;
   struct counted_runs key = *runs;
   key.namespace_ = (struct ff_str){0};
   struct counted_runs *group = find_group(all, hash_group(&key));

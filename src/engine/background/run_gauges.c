@@ -4,6 +4,7 @@
 #include "engine/background/run_gauges.h"
 
 #include "engine/executor/state.h"
+#include "op/execution/internal_queue.h"
 
 static_assert(METRIC_state_waiting == (int)FF_public_state_waiting &&
                   METRIC_state_resumable == (int)FF_public_state_resumable &&
@@ -39,11 +40,13 @@ static void add_runs(struct run_tally *tally, unsigned name, const struct counte
 }
 
 void run_tally_add_lane(struct run_tally *tally, const struct counted_runs *runs) {
+  if (queue_is_internal(runs->lane_id)) return;
   add_runs(tally, metric_name(METRIC_LABEL_lane, runs->lane_id), runs);
 }
 
 void run_tally_add_work(struct run_tally *tally, const struct counted_runs *runs,
                         struct arena *arena) {
+  if (queue_is_internal(runs->lane_id)) return;
   struct ff_str work = metric_work(arena, runs->namespace_, runs->task, runs->lane_id);
   add_runs(tally, metric_name(METRIC_LABEL_work, work), runs);
 }
@@ -74,6 +77,7 @@ struct metric_series *queue_series_find_or_add(struct queue_series *all, struct 
 static void add_series(struct queue_series *sum, const struct queue_series *more,
                        struct arena *arena) {
   for (const struct metric_series *q = more->items; q < more->items + more->count; q++) {
+    if (queue_is_internal(q->name)) continue;
     struct metric_series *total = queue_series_find_or_add(sum, q->name, arena);
     for (size_t i = 0; i < ARRAY_LEN(q->values); i++) total->values[i] += q->values[i];
     total->paused += q->paused;

@@ -14,6 +14,7 @@
 #include "engine/common/clock.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
+#include "op/execution/internal_queue.h"
 #include "store/calls.h"
 
 #define EACH_MS 1000       /* M-20 allows 15 s */
@@ -108,7 +109,8 @@ static enum ff_rc read_lanes(struct engine *e, struct sample *s, struct arena *a
   TRY(read_step(e, OP_list_lanes, &args, &page, arena, &error));
   if (page.lanes.count > METRIC_LANES_MAX) return FF_OK; /* save the labels for busy queues */
   for (size_t i = 0; i < page.lanes.count; i++)
-    (void)metric_name(METRIC_LABEL_lane, page.lanes.items[i].lane_id);
+    if (!queue_is_internal(page.lanes.items[i].lane_id))
+      (void)metric_name(METRIC_LABEL_lane, page.lanes.items[i].lane_id);
   return FF_OK;
 }
 

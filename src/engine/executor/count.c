@@ -5,6 +5,7 @@
  * answered: whoever has an answer finds it counted.
  */
 #include "engine/executor/count.h"
+#include "op/execution/internal_queue.h"
 
 /* ---- claims (M-5) ---- */
 
@@ -42,7 +43,8 @@ static void count_request(const struct request *r) {
       metric_add(METRIC_lease_renewal, 0, r->rc == FF_OK ? METRIC_renewal_ok : METRIC_renewal_err,
                  1);
   } else if (r->op == OP_register_lane && r->rc == FF_OK) {
-    (void)metric_name(METRIC_LABEL_lane, ((const struct ff_register_lane_args *)r->args)->lane_id);
+    struct ff_str lane = ((const struct ff_register_lane_args *)r->args)->lane_id;
+    if (!queue_is_internal(lane)) (void)metric_name(METRIC_LABEL_lane, lane);
   }
 }
 

@@ -150,11 +150,20 @@ static enum ff_rc link_to_source(struct tx *tx, const struct new_run *run, struc
 
 /* ---- creating ---- */
 
+/* A Celery worker obeys such a run, for example by shutting down. */
+static enum ff_rc check_worker_command(struct tx *tx, struct ff_str task, struct ff_error *e) {
+  const struct caller *caller = tx_caller(tx);
+  if (!caller || caller->may_operate || !text_starts_with(task, "celery.control.")) return FF_OK;
+  return error_set(e, FF_CODE_forbidden,
+                   "a command that changes a Celery worker needs a token with the scope operate");
+}
+
 enum ff_rc run_create(struct tx *tx, const struct new_run *run, struct execution **out,
                       struct ff_error *e) {
   const struct origin_rules *rules = &origins[run->prep->origin];
   struct ff_create_execution_args args = *run->args;
   struct create_prep prep = *run->prep;
+  TRY(check_worker_command(tx, prep.kind, e));
   TRY(inherit_options(tx, run, &args, &prep, e));
   TRY(run_check_queue(tx, &prep, e));
   struct execution key = {.partition = run->id.partition, .id = run->id.uuid};

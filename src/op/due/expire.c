@@ -7,6 +7,7 @@
 #include "op/execution/attempt_timeout.h"
 #include "op/execution/execution.h"
 #include "op/execution/expiry.h"
+#include "op/execution/internal_queue.h"
 #include "op/execution/read.h"
 #include "op/flow/cancel.h"
 #include "op/hooks.h"
@@ -144,7 +145,7 @@ static enum ff_rc expire_run(struct tx *tx, const void *args, const void *prep, 
   result->outcome = FF_outcome_expired;
   result->from_phase = x->lifecycle_phase;
   if (a->phase == FF_expire_phase_attempt_timeout) return time_out(tx, x, result, e);
-  if (!x->total_attempt_count)
+  if (!x->total_attempt_count && !queue_is_internal(x->lane_id))
     tx_count(tx, METRIC_work_expired,
              metric_work(tx_arena(tx), x->namespace_, x->execution_kind, x->lane_id), 0, 1);
   const char *reason = expiry_has_passed(tx, x) ? EXPIRY_REASON : "execution_deadline";

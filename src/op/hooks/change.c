@@ -3,6 +3,7 @@
  */
 #include "op/audit/audit.h"
 #include "op/claim/set_keep.h"
+#include "op/execution/internal_queue.h"
 #include "op/execution/no_history.h"
 #include "op/execution/pause.h"
 #include "op/flow/cascade.h"
@@ -94,7 +95,8 @@ void hook_seal_record(struct tx *tx, enum record_kind kind, const void *before, 
 
 void hook_record_changed(struct tx *tx, enum record_kind kind, const void *before,
                          const void *after) {
-  if (kind == RECORD_KIND_execution && before) {
+  if (kind == RECORD_KIND_execution && before &&
+      !queue_is_internal(((const struct execution *)before)->lane_id)) {
     execution_count(tx, before, after);
     stats_sample_execution(tx, before, after);
   }

@@ -4,6 +4,7 @@
 #include "op/query/run_filter.h"
 
 #include "op/claim/candidates.h"
+#include "op/execution/internal_queue.h"
 #include "op/execution/status.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
@@ -109,7 +110,9 @@ static enum ff_rc has_worker(struct tx *tx, const struct execution *x, struct ff
 
 enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_args *a,
                               const struct run_filter *f, const struct execution *x, bool *match) {
-  *match = (!f->by_parent || has_parent(f, x)) &&
+  bool may_be_internal = a->queue.len || a->lane_id.len || a->execution_kind.len;
+  *match = (may_be_internal || !queue_is_internal(x->lane_id)) &&
+           (!f->by_parent || has_parent(f, x)) &&
            (!a->idempotency_key.len || text_equal(a->idempotency_key, x->idempotency_key)) &&
            (!a->error_type.len || text_equal(a->error_type, run_error_type(x))) &&
            (!a->tags.count || has_tags(tx_arena(tx), x, a->tags));

@@ -2,6 +2,7 @@
  * count_stuck_runs: the one source of the alarms in the overview, `ff doctor` and ff_stuck_runs.
  */
 #include "op/access/access.h"
+#include "op/execution/internal_queue.h"
 #include "op/query/query.h"
 #include "op/stuck/cause.h"
 #include "op/task/task.h"
@@ -114,7 +115,7 @@ static enum ff_rc count_shared(struct tx *tx, const void *args, const void *prep
   TRY(stuck_sample_load(tx, &a->backlog, &sample));
   for (uint32_t i = 0; i < sample.runs.count; i++) {
     struct stuck_run one = {.run = sample.runs.items[i], .count = 1};
-    if (!access_sees_run(tx, one.run)) continue;
+    if (!access_sees_run(tx, one.run) || queue_is_internal(one.run->lane_id)) continue;
     /* An unreadable task or budget must not hide the other alarms. */
     enum ff_rc rc = stuck_classify(&classifier, one.run, &one.finding);
     if (rc == FF_MISS) is_loaded = false;

@@ -36,7 +36,7 @@ static bool group_counts(const struct request *r, const struct access_entry *gro
 /* Gives the request the scopes and the limits of the groups that count. */
 static void apply_groups(struct request *r, const struct access_policy *policy) {
   struct name_limits *limits = heap_zalloc((policy->group_count + 1) * sizeof *limits);
-  struct caller user = {r->caller->actor, r->caller->groups, limits, 0};
+  struct caller user = {.actor = r->caller->actor, .groups = r->caller->groups, .limits = limits};
   bool is_limited = true;
   r->scopes = 0;
   for (size_t i = 0; i < policy->group_count; i++) {
@@ -48,6 +48,7 @@ static void apply_groups(struct request *r, const struct access_policy *policy) 
   }
   if (!user.limit_count) user.limit_count = 1; /* empty lists, which match nothing */
   if (!is_limited) user.limit_count = 0;
+  user.may_operate = scopes_operate(r->scopes);
   const struct caller *narrowed = caller_new(&user);
   caller_release(r->caller);
   r->caller = narrowed;

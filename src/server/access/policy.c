@@ -163,7 +163,8 @@ static enum ff_rc read_token(struct parser *p, const struct json *object) {
     return reject(p, "name must not be 8 hex digits, which identify the tokens without a name");
   struct caller caller = {.actor = arena_printf(p->arena, "token:%s", token->name.ptr),
                           .limits = &token->limits,
-                          .limit_count = token->is_limited};
+                          .limit_count = token->is_limited,
+                          .may_operate = scopes_operate(token->scopes)};
   token->caller = caller_new(&caller);
   return read_hashes(p, object, "hashes", token);
 }

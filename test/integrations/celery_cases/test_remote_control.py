@@ -3,6 +3,7 @@
 import contextlib
 import hashlib
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -17,7 +18,7 @@ import flowfabric
 import pytest
 from celery import exceptions
 from deployment import PATIENCE_S, Deployment, eventually, get
-from servers import dev_server, free_port, running
+from servers import dev_server, free_port, running, serving
 
 Deploy = Callable[..., Deployment]
 
@@ -107,6 +108,20 @@ def test_purge(deploy: Deploy, system: str) -> None:
     assert (get(shop.send("note", 3, "purged")), shop.ledger.read("purged")) == (3, [3])
 
 
+def test_purge_takes_a_retry_but_no_task_with_saved_steps(deploy: Deploy) -> None:
+    shop = deploy()
+    worker = shop.start_worker("-P", "solo")
+    retrying, waiting = shop.send("count_down", "retrying", 1, {"countdown": 3600}), shop.send("approve", "waiting")
+    run = shop.await_status(waiting.id, "awaiting_signal")
+    worker.terminate()
+    worker.wait(PATIENCE_S)
+    run.signal("approved", "yes")
+    shop.await_status(waiting.id, "queued")
+    assert shop.app.control.purge() == 1
+    shop.start_worker("-P", "solo")
+    assert (type(get(retrying, propagate=False)), get(waiting)) == (exceptions.TaskRevokedError, [1, "yes"])
+
+
 def test_a_receiver_gets_the_events_of_its_routing_key(deploy: Deploy, system: str) -> None:
     shop = deploy(system, task_send_sent_event=True)
     shop.start_worker("-E", "--without-mingle")
@@ -169,6 +184,25 @@ def test_events_need_a_listener_and_everything_is_encrypted(deploy: Deploy, tmp_
     assert b"celery.events." in stored and b"hunter" not in stored
 
 
+def test_commands_and_events_are_not_the_applications_work(deploy: Deploy, tmp_path: Path) -> None:
+    with serving(f"sqlite:{tmp_path}/runs.db", tmp_path) as server:
+        shop, store = deploy(broker_url=f"flowfabric+{server.origin}"), flowfabric.App(server.origin)
+        worker = shop.start_worker("-P", "solo", "-E")
+        shop.spawn("-A", "shop", "events", "--dump", PYTHONUNBUFFERED="1")
+        eventually(lambda: get(shop.send("echo", 1)) and "task succeeded" in shop.log())
+        worker.send_signal(signal.SIGSTOP)
+        assert shop.app.control.ping(timeout=0.01) == []
+        eventually(lambda: list(store.runs(queue="celery.control", status="timed_out")))
+        assert list(store.runs(queue="celery.events", status="completed"))
+        shop.app.control.heartbeat()  # stays queued
+        eventually(lambda: "shop.echo" in str(store.client.request("GET", "/v1/stats")))
+        for path in ("v1/overview", "v1/stats", "v1/runs", "v1/counts?status=queued,timed_out", "metrics"):
+            with urllib.request.urlopen(f"{server.origin}/{path}") as response:
+                text = response.read().decode()
+            assert not re.search(r'celery\.(control|inspect|events)\.|(lane|queue)"?[:=]"celery\.[ce]', text), path
+            assert not re.search('"timed_out":[1-9]', text), path
+
+
 def test_only_an_operator_can_change_a_worker(deploy: Deploy, tmp_path: Path) -> None:
     server = dev_server(f"sqlite:{tmp_path}/runs.db", tmp_path / "server.log")
     scopes = {"a": "read+submit+work", "o": "operator"}
@@ -194,7 +228,7 @@ def test_only_an_operator_can_change_a_worker(deploy: Deploy, tmp_path: Path) ->
         # A schedule creates its runs without a token.
         store = flowfabric.App(server.origin, token="a" * 32)
         [sent] = [run for run in store.runs(queue="celery.control") if "control" in run.describe().task]
-        schedule = {"name": "again", "cron": "* * * * * *", "task": sent.describe().task, "queue": "celery.control"}
+        schedule = {"name": "again", "cron": "every 1s", "task": sent.describe().task, "queue": "celery.control"}
         store.client.request("POST", "/v1/schedule", json.dumps(schedule | {"input": sent.input()}).encode())
         eventually(lambda: len(list(store.runs(task=sent.describe().task, status="completed"))) > 1)
         assert shop.ledger.read("stock") == [2]
