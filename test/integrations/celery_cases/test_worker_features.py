@@ -152,6 +152,21 @@ def test_a_cold_shutdown_does_not_fail_the_running_step(deploy: Deploy, pool: st
     assert (get(result), len(shop.ledger.read("cold"))) == (None, 2)
 
 
+@pytest.mark.parametrize("acks_late", [False, True])
+def test_a_slow_task_neither_holds_nor_reorders_runs_that_were_claimed_ahead(deploy: Deploy, acks_late: bool) -> None:
+    shop = deploy(task_acks_late=acks_late)
+    for number in range(200):
+        shop.send("echo", number)
+    shop.send("block", "slow")
+    followers = [shop.send("note", number, "order") for number in range(30)]
+    shop.start_worker("-P", "solo")
+    shop.await_entries("slow")
+    followers += [shop.send("note", number, "order") for number in range(30, 40)]
+    eventually(lambda: len(list(shop.store.runs(queue=shop.queue, status="queued"))) == len(followers))
+    shop.ledger.add("slow.released")
+    assert shop.await_entries("order", 40) == list(range(40))
+
+
 def test_one_request_is_one_trace(deploy: Deploy) -> None:
     shop = deploy()
     shop.start_worker(app="shop_traces")

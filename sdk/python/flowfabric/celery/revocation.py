@@ -51,10 +51,16 @@ def cancel_run(store: Store, run: Fields, reason: str) -> bool:
 
 
 def purge(store: Store, queue: str) -> int:
-    """Cancels the Celery tasks that have not started, and returns their number."""
-    runs = store.list_runs(queue=queue, status="queued,throttled,scheduled", limit=1000)
-    unstarted = (run for run in runs if ID_TAG in run.get("tags", ()) and "started_at" not in run)
-    return sum(cancel_run(store, run, PURGED) for run in unstarted)
+    """Cancels the Celery tasks that wait for an attempt, unless they have saved steps. Returns their number."""
+    runs = store.list_runs(queue=queue, status="queued,throttled,scheduled,retrying", limit=1000)
+    messages = (run for run in runs if ID_TAG in run.get("tags", ()) and not has_own_steps(store, run))
+    # A run that has had an attempt is only asked to cancel, and the next worker ends it.
+    return sum(cancel_run(store, run, PURGED) or "started_at" in run for run in messages)
+
+
+def has_own_steps(store: Store, run: Fields) -> bool:
+    steps = store.get(f"/v1/runs/{run['id']}/steps")["steps"] if "started_at" in run else ()
+    return any(not step["name"].startswith("celery.") for step in steps)
 
 
 def find_termination_signal(store: Store, task_id: str) -> str | None:

@@ -27,6 +27,7 @@ class Consumer(Worker):
         options = worker_options(self._queue_names(), threads=max(1, worker.capacity()), lease=lease)
         super().__init__(node.definitions.client, node.definitions.tasks, health_addr=None, _name=node.name, **options)
         self._dispatcher.keeps_queue_order = self._queue_order != "round_robin"
+        self._slots[False].claims_serially = True  # so that a pool with one slot starts its tasks in order
         node.worker_id = self._leases.worker_id
         nodes[node.worker_id] = node
         if not worker.forks:

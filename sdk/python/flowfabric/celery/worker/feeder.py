@@ -128,7 +128,10 @@ class Feeder:
                         held = self._waiting.popleft()
                         self._finish_job(held.job, functools.partial(release, [held.run]))
             self._resize()
-        self._dispatcher.fill_slots()
+        if self._ahead.count(self.capacity):
+            self._dispatcher.fill_slots()
+        else:
+            self._dispatcher.release_excess()
 
     def _is_closed(self) -> bool:
         return self.node.is_closed() or self.worker.is_stopping()

@@ -17,6 +17,8 @@ REQUEST_NUMBERS = itertools.count()
 class Slots:
     """Async tasks have their own slots, unless they are isolated or the worker was given only `threads`."""
 
+    claims_serially = False  # one claim is in flight at most, so that no response overtakes another
+
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
         self.used = 0
@@ -40,17 +42,18 @@ class Source:
         self.slots = slots
         self.reserved = 0  # slots that claims in flight may fill, and claimed runs that wait for a slot
         self.has_backlog = False  # the last claim got all that it asked for
-        self.is_retired = False
         self.queues = queues
+        self.is_retired = self.is_claiming = False
         self.tasks = tasks
         self.tasks_text = ENCODER.encode(tasks)  # an app can have hundreds, and every claim lists them
 
     def free(self) -> int:
-        return self.slots.free() - self.reserved
+        return 0 if self.is_claiming else self.slots.free() - self.reserved
 
     def claim(self, lease_ms: int, is_idle: bool) -> Claim:
         count = min(self.free(), MAX_RUNS)
         self.reserved += count
+        self.is_claiming = self.slots.claims_serially
         fields = {
             "request_id": str(next(REQUEST_NUMBERS)),
             "max": count,

@@ -273,6 +273,7 @@ class Dispatcher(BaseHost):
                 earlier.lose()
         with self._lock:
             source.reserved += len(jobs) - claim.size
+            source.is_claiming = False
             source.queues.note_served(run.get("queue", "") for run in runs)
             source.has_backlog = len(jobs) + len(unknown) >= claim.size
             for job in jobs:
@@ -563,6 +564,19 @@ class Dispatcher(BaseHost):
     def resize(self, capacity: int) -> None:
         """Sets the number of slots for sync tasks. It takes effect when a run ends, or with `fill_slots`."""
         self._slots[False].capacity = capacity
+
+    def release_excess(self) -> None:
+        """Releases the runs that have no slot, because their claim was sent before `resize`."""
+        with self._lock:
+            admitted = self._admit()
+            excess: deque[Job] = deque()
+            if self._may_start_runs():
+                excess, self._queued = self._queued, excess
+            for job in excess:
+                job.source.reserved -= 1
+        self._start(admitted)
+        for job in excess:
+            release(job.runs)
 
     def lend_slot(self, session: Session, is_lent: bool) -> None:
         assert isinstance(session, Job)
