@@ -76,6 +76,7 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     "capacity.cost": table_of(store="Store", in_flight="Runs in flight", **RUN_COSTS),
     "capacity.estimate": hardware_estimate,
     "celery": ratios.celery,
+    "celery.headlines": ratios.celery_headlines,
     "console": table_of(page="Data", ms="Slowest request, median of 5, ms"),
     "costs": table_of(title="Measurement", median="Median", lowest="Lowest", highest="Highest", pairs="Pairs"),
     "distance": format_distance,

@@ -59,7 +59,9 @@ def method_label(theirs: Row, figure: str) -> str:
         return "direct call"
     if figure.endswith("_p50") and engine in ("PgQueuer", "DBOS", "Dramatiq", "SAQ", "OpenWorkflow"):
         return "polled"
-    return "chain" if (engine, figure) == ("Celery", "ten_steps_p50") else ""
+    if engine == "Celery":
+        return "chain" if figure == "ten_steps_p50" else "native API"
+    return ""
 
 
 def format_cell(theirs: Row, figure: str, ratio: Ratio) -> str:
@@ -79,15 +81,30 @@ def table(rows: Rows) -> str:
     return format_table(["SDKs", "Compared with", "FlowFabric on", *COLUMNS.values()], lines) if lines else ""
 
 
+def celery_pairs(rows: Rows) -> Iterator[tuple[str, Row, Row]]:
+    """Yields the title of each variant of the settings, with the rows of the adapter and of Celery."""
+    for variant, title in CELERY_VARIANTS.items():
+        if len(pair := [row for row in engines_with(rows, "python", *JOB_RATES) if row["variant"] == variant]) == 2:
+            yield title, pair[0], pair[1]
+
+
+def celery_headlines(rows: Rows) -> str:
+    figures = "single_and_drain", "latency_p50"
+    lines = [
+        [title, *(str(ratio_of(ours, theirs, figure)) for figure in figures)]
+        for title, ours, theirs in celery_pairs(rows)
+        if title.startswith("Prefork")
+    ]
+    return format_table(["Celery's settings", *(COLUMNS[figure] for figure in figures)], lines)
+
+
 def celery(rows: Rows) -> str:
     """Compares the adapter with Celery in each variant of the settings."""
     columns = JOB_RATES | {"drain": "Drain", "latency_p50": "Job latency", "ten_steps_p50": "Chain of ten, latency"}
     lines = []
-    for variant, title in CELERY_VARIANTS.items():
-        if len(pair := [row for row in engines_with(rows, "python", *columns) if row["variant"] == variant]) == 2:
-            ours, theirs = pair
-            cpu = [format_number(row["client_cpu"] + row["server_cpu"]) for row in pair]
-            lines.append([title, *(str(ratio_of(ours, theirs, figure)) for figure in columns), *cpu])
+    for title, ours, theirs in celery_pairs(rows):
+        cpu = [format_number(row["client_cpu"] + row["server_cpu"]) for row in (ours, theirs)]
+        lines.append([title, *(str(ratio_of(ours, theirs, figure)) for figure in columns), *cpu])
     return format_table(["Settings", *columns.values(), "Adapter's CPU, µs/job", "Celery's CPU, µs/job"], lines)
 
 
