@@ -539,7 +539,8 @@ static void queue_runs_ignore_sleeping_runs(void **state) {
     ff_clear(&made);
   }
   rows_loaded = 0;
-  queue_sample_step(engine);
+  queue_sample_step(engine, SWEEP_LINES);
+  queue_sample_step(engine, SWEEP_TREE);
   assert_in_range(rows_loaded, 1, SLEEPING - 1);
   engine_close(engine);
   ff_metrics_render(NULL, &text);

@@ -386,11 +386,12 @@ enum ff_rc search_run(struct engine *e, const void *args, void *result, struct f
 static enum ff_rc collect_candidates(struct search_file *file, struct search_query query,
                                      struct search_candidates *out, struct arena *arena,
                                      struct ff_error *error) {
-  struct search_hit hits[CHUNK];
+  uint32_t chunk = out->wanted + CHUNK; /* each query of a prefix has a high fixed cost */
+  struct search_hit *hits = ARENA_ARRAY(arena, struct search_hit, chunk);
   int64_t from = query.oldest_first ? search_place_of(out->from_ms) - 1
                                     : search_place_of(add_saturating(out->from_ms, 1));
-  for (uint32_t count = CHUNK; count == CHUNK;) {
-    TRY(search_find(file, &query, from, CHUNK, hits, &count, error));
+  for (uint32_t count = chunk; count == chunk;) {
+    TRY(search_find(file, &query, from, chunk, hits, &count, error));
     for (const struct search_hit *hit = hits; hit < hits + count; from = hit++->place) {
       struct exec_id id = {hit->partition, hit->id};
       out->next_ms = search_time_of(hit->place);
