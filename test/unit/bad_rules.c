@@ -44,7 +44,13 @@ static const struct rule rules[] = {
     {"id_prefix", TEXT, 256, NULL, 0},
     {"query_executions.search", TEXT, 1024, NULL, 0},
     {"search_hits", ANY, 0, NULL, 0},   /* operating.ff */
-    {"filter.cursor", ANY, 0, NULL, 0}, /* count_runs ignores it */
+    {"filter.cursor", ANY, 0, NULL, 0}, /* count_runs uses it only for failures */
+    {"query_executions.worker", TEXT, 256, NULL, 0},
+    {"contains", TEXT, 256, NULL, 0},
+    {"list_limits.name", TEXT, 256, NULL, 0},
+    {"list_limits.only", CHOICE, 0, "waiting", 0},
+    {"list_schedules.only", CHOICE, 0, "failing", 0},
+    {"with_last_runs", ANY, 0, NULL, 0},
     {"search.match", CHOICE, 0, "prefix", 0},
     {"list_steps.omit", CHOICE, 0, "results", 0},
     {"send_signal.comment", TEXT, 1024, NULL, 0},

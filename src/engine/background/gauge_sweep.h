@@ -40,7 +40,7 @@ struct gauge_sweep {
 
 void gauge_sweep_init(struct gauge_sweep *, enum sweep_part);
 void gauge_sweep_fini(struct gauge_sweep *);
-/* Copies the groups of a sweep that has ended. */
+/* Copies the groups of a sweep that has finished. */
 void gauge_sweep_publish(struct gauge_sweep *, const struct backlog_groups *, int64_t pause_us);
 /* Any thread may call it. Without an arena, the result has no groups. */
 struct backlog_count gauge_sweep_latest(struct gauge_sweep *, struct arena *);

@@ -50,7 +50,8 @@ struct held_tallies {
 };
 
 struct engine;
-void run_gauges_set_backlog(struct engine *, enum sweep_part, const struct backlog_tallies *, int64_t now);
+void run_gauges_set_backlog(struct engine *, enum sweep_part, const struct backlog_tallies *,
+                            int64_t now);
 void run_gauges_set_held(struct engine *, const struct held_tallies *);
 /* Appends the latest `mixed` stretches. */
 void run_gauges_add_mixed(struct engine *, struct run_ranges *, struct arena *);

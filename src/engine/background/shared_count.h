@@ -1,8 +1,8 @@
 /*
  * count_runs and count_stuck_runs, which take large numbers of unfinished runs from the latest sweeps (gauge_sweep.h).
  *
- * All callers share those sweeps, so the cost doesn't grow with their number. If one is outdated, a call returns FF_MISS,
- * helps with a new sweep in `ahead`, and runs again. Any thread may call these functions, with no lock held.
+ * All callers share those sweeps, so the cost doesn't grow with their number. If one is outdated, a call returns
+ * FF_MISS, helps with a new sweep in `ahead`, and runs again. Any thread may call these functions, with no lock held.
  */
 #ifndef ENGINE_BACKGROUND_SHARED_COUNT_H
 #define ENGINE_BACKGROUND_SHARED_COUNT_H

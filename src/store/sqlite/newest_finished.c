@@ -3,8 +3,8 @@
  */
 #include "store/sqlite/newest_finished.h"
 
+#include "store/sqlite/connection.h"
 #include "store/sqlite/recent.h"
-#include "store/sqlite/sqlite.h"
 
 enum { RUNS_PER_SEARCH = 32768 };
 

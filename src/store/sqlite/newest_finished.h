@@ -24,7 +24,8 @@ struct newest_finished {
 /* Only the writer calls it, before readers can see the run. */
 static inline void newest_finished_note(struct newest_finished *all, const struct execution *run) {
   _Atomic int64_t *written = &all->parts[run->kind_part].written;
-  if (run->terminal_outcome && run->created_at > atomic_load_explicit(written, memory_order_relaxed))
+  if (!run->terminal_outcome) return;
+  if (run->created_at > atomic_load_explicit(written, memory_order_relaxed))
     atomic_store_explicit(written, run->created_at, memory_order_release);
 }
 
