@@ -3,17 +3,10 @@
  */
 #include "store/sqlite/newest_finished.h"
 
-#include "store/sqlite/connection.h"
 #include "store/sqlite/recent.h"
+#include "store/sqlite/sqlite.h"
 
 enum { RUNS_PER_SEARCH = 32768 };
-
-void newest_finished_forget(struct newest_finished *all) {
-  for (size_t i = 0; i < ARRAY_LEN(all->parts); i++) {
-    all->parts[i].stored_until = 0;
-    all->parts[i].is_tight = false;
-  }
-}
 
 /* Lowers the bound until it reaches a finished run. Concurrent searches each store a valid bound. */
 static enum ff_rc search_tables(struct sqlite_session *c, uint8_t number,

@@ -30,7 +30,12 @@ static inline void newest_finished_note(struct newest_finished *all, const struc
 }
 
 /* Call it after something else has changed the tables. */
-void newest_finished_forget(struct newest_finished *);
+static inline void newest_finished_forget(struct newest_finished *all) {
+  for (size_t i = 0; i < ARRAY_LEN(all->parts); i++) {
+    all->parts[i].stored_until = 0;
+    all->parts[i].is_tight = false;
+  }
+}
 
 struct sqlite_session;
 /* Moves the start of a backward scan that may skip unfinished runs. */
