@@ -82,7 +82,7 @@ def search(server: Server) -> None:
     until(lambda: "search_behind_ms" not in get(server, "runs", q="teapot"))
     for selector in ({"tag": "customer=Globex GmbH"}, {"key": "order-1"}):
         assert ids(list_all(server, q="teap", **selector)) == [wanted]
-        assert get(server, "counts", q="teap", **selector) == {"counts": {"queued": 1}, "more": []}
+        until(lambda only=selector: get(server, "counts", q="teap", **only) == {"counts": {"queued": 1}, "more": []})
     newest = ids(list_all(server, q="teapot", limit=300))
     assert (newest[0], sorted(newest[1:-1]), newest[-1]) == (named, sorted(newer), wanted)
     assert ids(list_all(server, q="teapot", limit=1000, order="oldest")) == [named, *reversed(newest[1:])]

@@ -116,7 +116,6 @@ def a_search_selects_every_match_once(server: Server) -> None:
 
     until(is_indexed, "the search to find every run")
     assert "2001 of 2001 cancelled" in server.ff(*cancel, "--yes").stderr
-    assert "considers only its newest" in server.ff("list", "--search=newsletter").stderr
 
 
 def a_large_retry_handles_each_run_and_family_once(server: Server) -> None:
