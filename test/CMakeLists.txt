@@ -595,11 +595,15 @@ endif()
 if(TARGET ff)
   ff_test(console/built e2e sh ${CMAKE_CURRENT_SOURCE_DIR}/console/built.sh)
   ff_test(console/pages e2e sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
-  ff_test(console/smoke e2e sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh "a run follows a signal" "a bulk action")
+  ff_test(console/smoke e2e sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh "a run follows a signal" "runs: a bulk action")
   ff_test(cluster/console e2e
     ${CMAKE_CURRENT_SOURCE_DIR}/servers/serve TEST_STORE_URL=cluster -- sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh)
-  set_property(TEST console/built console/smoke console/pages cluster/console APPEND PROPERTY ENVIRONMENT
-    "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
+  foreach(store postgres valkey) # the cases whose outcomes depend on the store
+    ff_test(console/${store} e2e ${CMAKE_CURRENT_SOURCE_DIR}/servers/serve TEST_STORE_URL=${store} --
+      sh ${CMAKE_CURRENT_SOURCE_DIR}/console/pages.sh run: runs: control: operations: actions: stale: forms: workers: caps:)
+  endforeach()
+  set_property(TEST console/built console/smoke console/pages console/postgres console/valkey cluster/console
+    APPEND PROPERTY ENVIRONMENT "CONSOLE_BUILD=${CMAKE_BINARY_DIR}/console")
 endif()
 
 # ---- the Python applications in examples/, and a stream, with processes that are killed ----

@@ -2,7 +2,7 @@
 import type { FunctionComponent } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { connectionLost } from './api/http';
-import { overview, storeProblem } from './api/live';
+import { isBehind, overview, storeProblem } from './api/live';
 import { describeAccess, identity, isUnlimited, logOut, may, mayReadAudit, needsLogin } from './api/session';
 import { scopes, signedInUser, signInProblem, storedToken } from './api/session';
 import { atLeast } from './lib/format';
@@ -167,9 +167,11 @@ function Frame() {
 
 export const App = () => (
   <>
-    {connectionLost.value && (
+    {(connectionLost.value || (isBehind.value && !needsLogin.value)) && (
       <p class="connection-lost" role="alert">
-        Connection lost. Reconnecting…
+        {connectionLost.value
+          ? 'Connection lost. Reconnecting…'
+          : 'Updates are delayed, so this page may be out of date.'}
       </p>
     )}
     {signInProblem.value ? (

@@ -17,16 +17,25 @@ export const launchBrowser = () =>
     timeout: 5 * PATIENCE_MS,
   });
 
+/** Runs in each page. */
+function countOpenRequests() {
+  const send = fetch;
+  window.openRequests = 0;
+  window.fetch = (...request) => (window.openRequests++, send(...request).finally(() => window.openRequests--));
+}
+
 /** A browser profile that is logged in as the administrator. */
-export function newProfile(browser, server, options = {}) {
+export async function newProfile(browser, server, options = {}) {
   const session = JSON.stringify({ token: 'administrator', expires_at: Date.now() + 86_400_000 });
   const origins = [{ origin: server.origin, localStorage: [{ name: 'flowfabric-session', value: session }] }];
-  return browser.newContext({
+  const profile = await browser.newContext({
     viewport: { width: 1360, height: 860 },
     permissions: ['clipboard-read', 'clipboard-write'],
     storageState: { cookies: [], origins },
     ...options,
   });
+  await profile.addInitScript(countOpenRequests);
+  return profile;
 }
 
 export async function until(description, check) {
@@ -61,6 +70,15 @@ export class Console {
     await go(`/${path}`);
     await this.page.getByText('There is no page at “/nowhere”').waitFor({ state: 'detached' });
     await this.loaded();
+  }
+
+  /** Stops the page's refreshes, as a hidden tab does, until the next `open`. Returns when its last request has ended. */
+  async freeze() {
+    await this.page.evaluate(() => {
+      Object.defineProperty(document, 'hidden', { get: () => true });
+      document.dispatchEvent(new Event('visibilitychange'));
+    });
+    await until('no request is open', () => this.page.evaluate(() => window.openRequests === 0));
   }
 
   async logIn(token) {

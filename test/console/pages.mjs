@@ -9,7 +9,18 @@ import { Server } from './server.mjs';
 
 const FILES = [
   ...['appearance', 'jobs', 'runs', 'run', 'control', 'operations', 'backlog', 'dialogs', 'safety', 'events'],
-  ...['long-names', 'access', 'connection', 'store-outage', 'two-servers'],
+  ...[
+    'actions',
+    'stale',
+    'forms',
+    'workers',
+    'long-names',
+    'access',
+    'connection',
+    'store-outage',
+    'two-servers',
+    'caps',
+  ],
 ];
 for (const file of FILES) {
   const first = cases.length;
@@ -39,7 +50,7 @@ async function runCase({ name, run }, { problems, page }, server) {
   } catch (error) {
     const picture = `failed-${name.replace(/\W+/g, '-').slice(0, 50)}.png`;
     await page.screenshot({ path: picture }).catch(() => {});
-    console.log(`FAIL  ${name}: see ${picture}\n${error.stack}\n${problems.join('\n')}`);
+    console.log(`FAIL  ${name}: see ${picture}\n${error.stack}\n${[...new Set(problems)].join('\n')}`);
     return false;
   }
 }

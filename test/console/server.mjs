@@ -153,8 +153,8 @@ export class Server {
     await this.call('suspend', { handle, suspension_id: randomUUID(), waitpoints, resume_condition, reason_code });
   }
 
-  /** Creates a flow of consecutive steps in its own queue, and returns its ID. */
-  async createFlow(name, steps = ['extract', 'clean', 'load']) {
+  /** Creates a flow in its own queue, and returns its ID. By default, each step depends on the one before it. */
+  async createFlow(name, steps = ['extract', 'clean', 'load'], edges = undefined) {
     const flow_id = randomUUID();
     const member = (step) => ({ name: step, lane_id: name, execution_kind: 'ff-flow', tags: { 'flow.step': step } });
     await this.call('create_flow_graph', {
@@ -163,7 +163,7 @@ export class Server {
       namespace: name,
       creator_identity: 'test',
       members: steps.map(member),
-      edges: steps.slice(1).map((downstream, i) => ({ upstream: steps[i], downstream })),
+      edges: edges ?? steps.slice(1).map((downstream, i) => ({ upstream: steps[i], downstream })),
     });
     return flow_id;
   }

@@ -18,12 +18,19 @@ export const API_ROOT = new URL(import.meta.env.DEV ? '/' : '..', script).href;
 
 export const connectionLost = signal(false);
 let connection = new AbortController();
+/** Behind a load balancer, a request can wait for a frozen server while the others respond. */
+const REQUEST_TIMEOUT_MS = 60_000;
 
-/** Fails every open request. A frozen server accepts connections, so they would otherwise wait indefinitely. */
-export function dropConnection() {
-  connectionLost.value = true;
-  connection.abort();
-  connection = new AbortController();
+const PROBE_TIMEOUT_MS = 5000;
+
+/** If the server doesn't respond, fails every open request. A frozen server would keep them waiting indefinitely. */
+export async function probeServer() {
+  await request('v1/token', { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).catch((error: Error) => {
+    if (error.name !== 'TimeoutError') return;
+    connectionLost.value = true;
+    connection.abort(unreachable());
+    connection = new AbortController();
+  });
 }
 
 export class ApiError extends Error {
@@ -37,6 +44,8 @@ export class ApiError extends Error {
   }
 }
 
+const unreachable = () => new ApiError(0, 'The server is unreachable.');
+
 /** Without a response from the server itself, there is no telling whether a change was applied. */
 export const isOutcomeUnknown = (error: unknown) => error instanceof ApiError && [0, 502, 504].includes(error.status);
 
@@ -44,24 +53,25 @@ async function errorFrom(response: Response): Promise<ApiError> {
   type Body = { detail?: string; error?: string; code?: string; context?: { field?: string; reason?: string } };
   const body = (await response.json().catch(() => ({}))) as Body;
   const detail = body.detail || body.error || `The server returned HTTP ${response.status}.`;
-  const field = body.context?.field;
-  const message = field && !detail.includes(field) ? `${field}: ${detail}` : detail;
+  const field = body.context?.field?.replaceAll('_', ' ');
+  const message = field && detail.startsWith('must ') ? `${field} ${detail}` : detail;
   return new ApiError(response.status, message, body.code, body.context?.reason);
 }
 
-async function request(path: string, options: RequestInit = {}): Promise<Response> {
+async function request(path: string, options: RequestInit, isStream = false): Promise<Response> {
   const token = storedToken();
   const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...options.headers };
   // When a session ends, a proxy may redirect to its identity provider, where a script cannot follow.
   const redirect = signedInUser() ? 'manual' : 'follow';
-  const signal = AbortSignal.any([connection.signal, options.signal ?? []].flat());
+  const deadline = isStream ? [] : AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const signal = AbortSignal.any([connection.signal, deadline, options.signal ?? []].flat());
   let response: Response;
   try {
     response = await fetch(API_ROOT + path, { ...options, headers, redirect, signal });
   } catch (error) {
     if (options.signal?.aborted) throw error;
     connectionLost.value = true;
-    throw new ApiError(0, 'The server is unreachable.');
+    throw unreachable();
   }
   connectionLost.value = response.status === 502 || response.status === 504; // a proxy without its server
   if (signedInUser() && (response.status === 401 || response.type === 'opaqueredirect'))
@@ -105,7 +115,7 @@ export async function loadScopes(): Promise<void> {
 
 /** Yields the complete lines of a streaming response, in the batches in which they arrive. */
 export async function* readLines(path: string, abort: AbortSignal): AsyncGenerator<string[]> {
-  const response = await request(path, { signal: abort });
+  const response = await request(path, { signal: abort }, true);
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   for (let partial = ''; ;) {
     const { value, done } = await reader.read();

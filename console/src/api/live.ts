@@ -2,13 +2,18 @@
 import { effect, signal } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { setServerTime } from '../lib/clock';
-import { connectionLost, dropConnection, readLines } from './http';
+import { connectionLost, probeServer, readLines } from './http';
 import { needsLogin, signInProblem } from './session';
 import type { Overview } from './types';
 
 export const overview = signal<Overview | null>(null);
+/** The name of a limit that is holding runs, with the text of a hashed key in place of the hash. */
+export const limitLabel = (name: string) =>
+  overview.value?.incidents?.find(({ limit }) => limit === name)?.label || name;
 /** Why the server cannot read its store, or an empty string. */
 export const storeProblem = signal('');
+/** The stream of changes has been silent for too long. */
+export const isBehind = signal(false);
 /** Increases with each line of the stream. Idle lines count too, because the overview doesn't reflect every change. */
 const changes = signal(0);
 const actions = signal(0);
@@ -30,8 +35,8 @@ export function sleep(ms: number, abort?: AbortSignal) {
   });
 }
 
-/** The server sends a line at least every 5 seconds. */
-const SILENCE_MAX_MS = 15_000;
+/** The server sends a line at least every 5 seconds, unless it is waiting for its store. */
+const SILENCE_MAX_MS = 10_000;
 
 function applyChange(line: string) {
   const message = JSON.parse(line) as { at: number; overview?: Overview; error?: { code: string; detail?: string } };
@@ -39,15 +44,24 @@ function applyChange(line: string) {
   if (message.overview) overview.value = message.overview;
   if (storeProblem.peek() && !message.error) refresh();
   storeProblem.value = message.error ? (message.error.detail ?? message.error.code) : '';
+  isBehind.value = false;
   changes.value++;
 }
 
 async function readChanges(abort: AbortSignal) {
-  let watchdog = setTimeout(dropConnection, SILENCE_MAX_MS);
+  // A new stream may reach another server behind a load balancer.
+  const silence = new AbortController();
+  const onSilence = () => {
+    // With a probe before every stream, a balancer that alternates would send each stream to the same server.
+    if (!isBehind.peek()) void probeServer();
+    isBehind.value = true;
+    silence.abort();
+  };
+  let watchdog = setTimeout(onSilence, SILENCE_MAX_MS);
   try {
-    for await (const lines of readLines('v1/changes?failed=false', abort)) {
+    for await (const lines of readLines('v1/changes?failed=false', AbortSignal.any([abort, silence.signal]))) {
       clearTimeout(watchdog);
-      watchdog = setTimeout(dropConnection, SILENCE_MAX_MS);
+      watchdog = setTimeout(onSilence, SILENCE_MAX_MS);
       lines.filter(Boolean).forEach(applyChange);
     }
   } finally {

@@ -3,11 +3,14 @@ import { rawFields } from '../lib/json';
 import type { Status } from '../lib/status';
 import { call, get, post, type ApiError } from './http';
 import { userName } from './session';
-import type { Answered, Counts, Execution, Failure, RetryPlan, Run, Task } from './types';
+import type { Counts, Execution, Failure, QueueState, RetryPlan, Run, Task } from './types';
 
 export interface RunPage {
   runs: Run[];
   next?: string;
+  /** What a search for words has covered. */
+  searched?: 'keys' | 'tags' | 'payloads';
+  search_behind_ms?: number;
 }
 
 export interface StatusCounts {
@@ -28,6 +31,7 @@ export interface RetryOptions {
   finished_at?: number;
   /** Without this option, the server rejects a run that has completed. */
   rerun?: boolean;
+  request_id?: string;
 }
 
 type Parameters = URLSearchParams | Record<string, string>;
@@ -65,10 +69,6 @@ export function countRuns(parameters: Parameters, abort: AbortSignal) {
 export const describeRun = async (execution_id: string, abort: AbortSignal) =>
   (await call<{ execution: Execution } | null>('describe_execution', { execution_id }, abort))?.execution;
 
-/** The latest answers to the approvals of all runs. */
-export const listAnswers = (limit: number, abort: AbortSignal) =>
-  get<{ approvals: Answered[] }>(`v1/approvals?state=answered&limit=${limit}`, abort);
-
 /** The name for a run's history. It is cut so that it never exceeds the server's limit of 512 bytes. */
 const actor = () => [...userName()].slice(0, 128).join('') || 'console';
 
@@ -77,19 +77,21 @@ export const previewRetry = (id: string, options: RetryOptions, abort: AbortSign
 export const retryRun = (id: string, options: RetryOptions = {}) =>
   post(`${runPath(id)}/retry`, { ...options, by: actor() });
 export const retryNow = (id: string) => post(`${runPath(id)}/retry-now`);
-export const cancelRun = (id: string, reason: string) =>
-  post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console' });
+/** With `status`, the server rejects a run whose status isn't in that comma-separated list. */
+export const cancelRun = (id: string, reason: string, status?: string) =>
+  post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console', status });
 export const pauseRun = (id: string, reason: string) => post(`${runPath(id)}/pause`, { reason });
 export const unpauseRun = (id: string) => post(`${runPath(id)}/unpause`);
-export const dismissRun = (id: string, reason: string) => post(`${runPath(id)}/dismiss`, { reason });
+export const dismissRun = ({ id, finished_at }: Run, reason: string) =>
+  post(`${runPath(id)}/dismiss`, { reason, finished_at });
 export const editRun = (id: string, changes: object | string) => post(`${runPath(id)}/edit`, changes);
 export const changePriority = (id: string, priority: number) =>
   call('change_priority', { execution_id: id, new_priority: priority, source_identity: actor() });
 
 export const setTaskPaused = (task: string, paused: boolean) =>
   post(`v1/tasks/${encodeURIComponent(task)}/${paused ? 'pause' : 'resume'}`);
-export const setQueueState = (queue: string, state: 'active' | 'paused' | 'draining') =>
-  call('set_lane_state', { lane_id: queue, state });
+export const setQueueState = (queue: string, shown: QueueState, state: QueueState) =>
+  call('set_lane_state', { lane_id: queue, expected_state: shown, state });
 
 /** Returns null if no worker has registered the task. */
 export const findTask = (name: string, abort: AbortSignal) =>

@@ -98,18 +98,23 @@ export interface Step {
   due_at?: number;
 }
 
-export interface Answered {
+export interface ListedApproval {
   run: string;
   task?: string;
   run_key?: string;
   name: string;
   key?: string;
   question?: string;
+  asked_at: number;
+  due_at?: number;
+  approvers?: string[];
+}
+
+export interface Answered extends ListedApproval {
   /** Absent if the answer is encrypted. */
   answer?: 'approved' | 'rejected' | 'timed_out';
   by?: string;
   actor?: string;
-  approvers?: string[];
   comment?: string;
   answered_at: number;
 }
@@ -144,12 +149,16 @@ export interface RetryPlan {
   })[];
 }
 
+export type QueueState = 'active' | 'paused' | 'draining' | 'disabled';
+
 export interface Task {
   name: string;
   queue: string;
   app?: string;
   paused: boolean;
-  queue_paused: boolean;
+  queue_state: QueueState;
+  /** The live workers that define the task and serve its queue. */
+  workers: number;
   retries: number;
   timeout_ms?: number;
   deadline_ms?: number;
@@ -163,6 +172,7 @@ export interface Task {
 export interface Schema {
   type?: string;
   format?: string;
+  contentEncoding?: string;
   description?: string;
   enum?: unknown[];
   anyOf?: Schema[];
@@ -203,6 +213,8 @@ export interface Incident {
   task?: string;
   queue?: string;
   limit?: string;
+  /** The limit's name with the text of its hashed key. */
+  label?: string;
   error_type?: string;
   message?: string;
   children?: boolean;
@@ -215,7 +227,7 @@ export interface Trend {
   queue: string;
   size?: number;
   more?: boolean;
-  direction: 'empty' | 'paused' | 'unknown' | 'steady' | 'growing' | 'draining';
+  direction: 'empty' | 'paused' | 'unknown' | 'steady' | 'stalled' | 'throttled' | 'growing' | 'draining';
   per_minute?: number;
   drain_ms?: number;
   /** The oldest first. */
@@ -224,6 +236,8 @@ export interface Trend {
 
 export interface Overview {
   incidents?: Incident[];
+  /** The checks that haven't covered everything. */
+  partial?: string[];
   backlog?: {
     tasks?: { task: string; counts: Counts }[];
     queues?: { queue: string; counts: Counts }[];
@@ -237,7 +251,6 @@ export interface Overview {
     approvals: { question: string; since: number }[];
     approvals_count: number;
     more_approvals: boolean;
-    more_failed: boolean;
     full: {
       kind: 'budget' | 'quota' | 'limit';
       name: string;

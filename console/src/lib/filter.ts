@@ -14,7 +14,8 @@ export const TERMS = {
   queue: 'Runs in a queue',
   key: 'Exact key',
   limit: 'Runs throttled by a limit',
-  parent: 'Children of a run ID',
+  parent: 'Children of the run with this ID or key',
+  worker: 'Runs that a worker is running or has lost',
   dismissed: 'Whether a run is dismissed: yes or no',
 };
 const NAMES = ['q', ...Object.keys(TERMS), 'children', 'order', 'sort'];
@@ -103,9 +104,9 @@ export const formatTimeRange = (from: number, to: number) =>
 
 /** Children are folded under their parents, unless the filter could be looking for a child. */
 export function foldsChildren(filter: Filter): boolean {
-  const { children, q, task, error, tag, queue, key, limit, parent } = filter;
+  const { children, q, task, error, tag, queue, key, limit, worker, parent } = filter;
   if (parent) return false;
-  return children ? children === 'fold' : !(q || task || error || tag?.length || queue || key || limit);
+  return children ? children === 'fold' : !(q || task || error || tag?.length || queue || key || limit || worker);
 }
 
 function checkChoice(name: string, value: string | undefined, choices: readonly string[]) {
@@ -119,9 +120,20 @@ export function filterToParameters(filter: Filter): URLSearchParams {
   checkChoice('value of dismissed', filter.dismissed, ['yes', 'no']);
   checkChoice('order', filter.order, ['newest', 'oldest']);
   checkChoice('value of children', filter.children, ['show', 'fold']);
-  const { q, status, task, queue, key, order } = filter;
+  const { q, status, task, queue, key, worker, order } = filter;
   const parent = foldsChildren(filter) ? 'none' : filter.parent;
-  const values = { q, status, task, queue, key, order, parent, error_type: filter.error, throttled_by: filter.limit };
+  const values = {
+    q,
+    status,
+    task,
+    queue,
+    key,
+    worker,
+    order,
+    parent,
+    error_type: filter.error,
+    throttled_by: filter.limit,
+  };
   const parameters = new URLSearchParams();
   for (const [name, value] of Object.entries(values)) if (value) parameters.set(name, value);
   if (filter.dismissed) parameters.set('dismissed', String(filter.dismissed === 'yes'));
@@ -151,6 +163,7 @@ export function filterToFlags(filter: Filter): string[] | null {
     tag: tag[0],
     'error-type': filter.error,
     'throttled-by': filter.limit,
+    worker: filter.worker,
     parent: foldsChildren(filter) ? 'none' : filter.parent,
     dismissed: filter.dismissed,
     newer: created,

@@ -59,10 +59,15 @@ export function absoluteTime(at: number, style: TimeStyle, timeZone?: string): s
   }
 }
 
+/** The value of a `datetime-local` field. */
+export const toLocalField = (at: number) =>
+  new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+
 export const count = (n: number) => n.toLocaleString('en');
 export const atLeast = (n: number, more: boolean | undefined) => count(n) + (more ? '+' : '');
 export const plural = (n: number, one: string, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;
 export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+export const asSentence = (text: string) => (/[.!?]$/.test(text) ? text : `${text}.`);
 export const firstLine = (text = '') => labelEncrypted(text).slice(0, 400).split('\n', 1)[0];
 export const reasonLine = (reason?: string) => reasonWords(firstLine(reason));
 

@@ -1,92 +1,58 @@
 // Pending approvals, oldest first, and the latest answers.
-import { call, decodeBase64, get } from '../api/http';
-import { overview, useQuery } from '../api/live';
-import { describeRun, listAnswers, listRuns, runPath } from '../api/runs';
-import type { Answered, Run, RunName } from '../api/types';
+import { get } from '../api/http';
+import { useQuery } from '../api/live';
+import { mayReadAudit } from '../api/session';
+import type { Answered, ListedApproval } from '../api/types';
 import { describeSender } from '../lib/actor';
-import { atLeast, plainId, runName, taskName } from '../lib/format';
-import { runLink, runsLink } from '../lib/route';
+import { isFlowTask, runName, taskName } from '../lib/format';
+import { link, runLink } from '../lib/route';
 import { Card, Empty, Loaded, Note, Page } from '../ui/layout';
+import { NoMatches, usePages } from '../ui/paging';
 import { StatusBadge } from '../ui/status';
 import { Table, type Column } from '../ui/table';
 import { RelativeTime, Time } from '../ui/time';
-import { ApprovalButtons, approversOf, FLOW_QUESTION, type Approval } from './approve';
+import { ApprovalButtons, FLOW_QUESTION } from './approve';
 
-const MAX_PENDING = 100;
+const PAGE_SIZE = 100;
 const MAX_ANSWERED = 25;
-const MAX_QUESTION_LENGTH = 1024;
 
-/** The question of a flow's step is its input. */
-export async function loadFlowApproval(run: RunName, abort: AbortSignal): Promise<Approval[]> {
-  const args = { execution_id: run.id };
-  const [execution, input] = await Promise.all([
-    describeRun(run.id, abort),
-    call<{ input_payload?: string; payload_encoding?: string }>('read_execution_context', args, abort),
-  ]);
-  const text = /^(text|utf-?8|text\/plain)$/.test(input.payload_encoding ?? '') && decodeBase64(input.input_payload);
-  const question = text && text.length <= MAX_QUESTION_LENGTH ? text : FLOW_QUESTION;
-  return execution?.current_waitpoint_id ? [{ run, question, execution }] : [];
+function loadPending(after: string | undefined, abort: AbortSignal) {
+  const query = new URLSearchParams({ limit: `${PAGE_SIZE}`, ...(after && { after }) });
+  return get<{ approvals: ListedApproval[]; next?: string }>(`v1/approvals?${query}`, abort);
 }
 
-const askedAt = ({ step, execution }: Approval) => step?.asked_at ?? execution!.last_transition_at;
+const loadAnswers = (abort: AbortSignal) =>
+  get<{ approvals: Answered[]; more?: boolean }>(`v1/approvals?state=answered&limit=${MAX_ANSWERED}`, abort);
 
-/** A run can ask for an approval while it is running, so the waits of steps are listed apart from the runs' status. */
-async function loadPending(abort: AbortSignal) {
-  const [{ waits, more }, page, listed] = await Promise.all([
-    call<{ waits: { execution_id: string }[]; more: boolean }>(
-      'list_waits',
-      { questions: true, limit: MAX_PENDING },
-      abort,
-    ),
-    listRuns({ status: 'awaiting_approval', order: 'oldest' }, MAX_PENDING, abort),
-    get<{ approvals: Pick<Answered, 'run' | 'name' | 'key' | 'approvers'>[] }>(
-      `v1/approvals?limit=${MAX_PENDING}`,
-      abort,
-    ),
-  ]);
-  const unlisted = [...new Set(waits.map((wait) => plainId(wait.execution_id)))].filter(
-    (id) => !page.runs.some((run) => run.id === id),
-  );
-  const runs = [
-    ...page.runs,
-    ...(await Promise.all(unlisted.map((id) => get<Run>(`${runPath(id)}?input=false`, abort)))),
-  ];
-  const listedFor = ({ id }: Run) => listed.approvals.filter(({ run }) => run === id);
-  const approvals = await Promise.all(
-    runs.map(
-      async (run) =>
-        run.approvals?.map((step): Approval => ({
-          run,
-          step,
-          question: step.question,
-          approvers: approversOf(step, listedFor(run)),
-        })) ?? loadFlowApproval(run, abort),
-    ),
-  );
-  const all = approvals.flat().sort((a, b) => askedAt(a) - askedAt(b));
-  return { approvals: all.slice(0, MAX_PENDING), more: more || Boolean(page.next) || all.length > MAX_PENDING };
-}
+/** The approval of a flow has the name of its step. */
+const runOf = ({ run: id, task = '', run_key: key, name }: ListedApproval) => ({
+  id,
+  task,
+  key,
+  tags: isFlowTask(task) ? { 'flow.step': name } : undefined,
+});
 
-function PendingApproval({ approval }: { approval: Approval }) {
-  const { run, step, question, approvers } = approval;
+function PendingApproval({ listed }: { listed: ListedApproval }) {
+  const { question = FLOW_QUESTION, asked_at, due_at, approvers } = listed;
+  const run = runOf(listed);
   return (
     <li>
       <div>
         <p>{question}</p>
         <small>
           <a href={runLink(run.id)}>{runName(run)}</a>
-          {run.key && ` · ${taskName(run)}`} · Asked <RelativeTime at={askedAt(approval)} />
-          {step?.due_at && (
+          {run.key && ` · ${taskName(run)}`} · Asked <RelativeTime at={asked_at} />
+          {due_at && (
             <>
               {' '}
-              · Times out <RelativeTime at={step.due_at} />
+              · Times out <RelativeTime at={due_at} />
             </>
           )}
           {approvers && ` · Approvers: ${approvers.join(', ')}`}
         </small>
       </div>
       <div class="actions">
-        <ApprovalButtons approval={approval} />
+        <ApprovalButtons approval={{ run, question, step: listed, approvers }} />
       </div>
     </li>
   );
@@ -104,7 +70,7 @@ const ANSWERED_COLUMNS: Column<Answered>[] = [
     name: 'Run',
     cell: (row) => (
       <a class="name" href={runLink(row.run)}>
-        {row.run_key || (row.task === 'ff-approval' && row.name) || row.task || row.run}
+        {runName(runOf(row))}
       </a>
     ),
     class: 'title',
@@ -135,37 +101,31 @@ const ANSWERED_COLUMNS: Column<Answered>[] = [
 ];
 
 export function ApprovalsPage() {
-  const pending = useQuery('pending', loadPending);
-  const answered = useQuery('answered', (abort) => listAnswers(MAX_ANSWERED, abort));
-  const { approvals_count = 0, more_approvals } = overview.value?.attention ?? {};
+  const pending = usePages('after', loadPending);
+  const answered = useQuery('answered', loadAnswers);
   return (
     <Page title="Approvals" command={['list', '--status', 'awaiting_approval']}>
       <Card title="Pending">
         <Loaded query={pending}>
-          {({ approvals, more }) => (
-            <>
-              {approvals.length ? (
-                <ul class="approvals">
-                  {approvals.map((approval) => (
-                    <PendingApproval key={JSON.stringify([approval.run.id, approval.step])} approval={approval} />
-                  ))}
-                </ul>
-              ) : (
-                <Empty>No pending approvals.</Empty>
-              )}
-              {more && (
-                <Note>
-                  Showing the oldest {approvals.length} of {atLeast(approvals_count, more_approvals)}.{' '}
-                  <a href={runsLink({ status: 'awaiting_approval', children: 'show' })}>View all as runs</a>
-                </Note>
-              )}
-            </>
-          )}
+          {({ approvals, next }) =>
+            approvals.length ? (
+              <ul class="approvals">
+                {approvals.map((listed) => (
+                  <PendingApproval key={JSON.stringify(listed)} listed={listed} />
+                ))}
+              </ul>
+            ) : next || pending.isLaterPage ? (
+              <NoMatches items="approvals on this page" next={next} />
+            ) : (
+              <Empty>No pending approvals.</Empty>
+            )
+          }
         </Loaded>
+        {pending.pager}
       </Card>
       <Card title="Recently answered">
         <Loaded query={answered}>
-          {({ approvals }) =>
+          {({ approvals, more }) =>
             approvals.length ? (
               <Table
                 label="Answers"
@@ -174,10 +134,21 @@ export function ApprovalsPage() {
                 rowKey={(row) => JSON.stringify(row)}
               />
             ) : (
-              <Empty>No answers yet.</Empty>
+              !more && <Empty>No answers yet.</Empty>
             )
           }
         </Loaded>
+        {answered.data?.more && (
+          <Note>
+            Older answers are in the history of each run
+            {mayReadAudit() && (
+              <>
+                , and in the <a href={link('audit')}>audit log</a>
+              </>
+            )}
+            .
+          </Note>
+        )}
       </Card>
     </Page>
   );

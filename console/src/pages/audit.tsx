@@ -1,8 +1,9 @@
 // The audit log: which user or token changed what.
 import { get } from '../api/http';
 import { REFRESH, useQuery } from '../api/live';
-import { link, navigate, route, runLink } from '../lib/route';
+import { link, route, runLink } from '../lib/route';
 import { statusLabel } from '../lib/status';
+import { FilterForm } from '../ui/filter-form';
 import { Empty, Loaded, Page, Pager } from '../ui/layout';
 import { RunId } from '../ui/run-id';
 import { Table, type Column } from '../ui/table';
@@ -33,7 +34,8 @@ const ACTIONS: Record<string, string | undefined> = {
 const DETAIL_NAMES: Record<string, string | undefined> = { lane_id: 'queue', execution_kind: 'task' };
 
 function describeAction({ action, details }: Entry): string {
-  if (details.answer) return details.answer === 'approved' ? 'Approve' : 'Reject';
+  const answer = details.answer ?? (action === 'deliver_approval_signal' && details.signal_name); // in older entries
+  if (answer) return answer === 'approved' ? 'Approve' : 'Reject';
   return ACTIONS[action] ?? statusLabel(action);
 }
 
@@ -78,22 +80,6 @@ const COLUMNS: Column<Entry>[] = [
   { name: 'Time', cell: ({ at }) => <Time at={at} />, class: 'number' },
 ];
 
-function Filters({ actor, run }: { actor: string; run: string }) {
-  const apply = (event: SubmitEvent) => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    const field = (name: string) => (form.get(name) as string).trim();
-    navigate(link('audit', '', { actor: field('actor'), run: field('run') }));
-  };
-  return (
-    <form class="event-filters" key={`${actor}\n${run}`} onSubmit={apply}>
-      <input type="search" name="actor" aria-label="Actor" placeholder="Actor" defaultValue={actor} />
-      <input type="search" name="run" aria-label="Run ID" placeholder="Run ID" defaultValue={run} />
-      <button>Filter</button>
-    </form>
-  );
-}
-
 export function AuditPage() {
   const [actor, run, after] = ['actor', 'run', 'after'].map((field) => route.value.query.get(field) ?? '');
   const pageLink = (cursor?: string) => link('audit', '', { actor, run, after: cursor });
@@ -102,7 +88,11 @@ export function AuditPage() {
   const query = useQuery(pageLink(after), load, after ? REFRESH.onAction : REFRESH.often);
   const command = ['audit', ...(actor ? ['--actor', actor] : []), ...(run ? ['--run', run] : [])];
   return (
-    <Page title="Audit log" actions={<Filters actor={actor} run={run} />} command={command}>
+    <Page
+      title="Audit log"
+      actions={<FilterForm fields={{ actor: 'Actor', run: 'Run ID or key' }} />}
+      command={command}
+    >
       <div class="card">
         <Loaded query={query}>
           {({ entries, next }) => (

@@ -45,6 +45,12 @@ interface Row {
 
 type Exhausted = Overview['attention']['full'][number];
 const ROWS_OF_EACH_CAUSE = 5;
+const PARTIAL_CHECKS: Record<string, string> = {
+  failures: 'Failures are still being counted.',
+  unfinished: 'Some retrying or throttled runs have not been checked.',
+  stuck: 'Not every run has been checked for being stuck.',
+  budgets: 'Some budgets or quotas have not been checked.',
+};
 
 const LinkButton = ({ href, children }: { href: string; children: string }) => (
   <a class="button" href={href}>
@@ -116,15 +122,15 @@ function errorRow(incident: Incident, children: Incident[] = []): Row {
 }
 
 function throttledRow(incident: Incident, full: Exhausted[]): Row {
-  const { limit = '' } = incident;
+  const { limit = '', label = limit } = incident;
   const usage = full.find(({ kind, name }) => kind === 'limit' && name === limit);
   return {
     status: 'throttled',
-    title: `${runCount(incident)} held by ${limit || 'a quota or budget'}`,
+    title: `${runCount(incident)} held by ${label || 'a quota or budget'}`,
     href: runsLink({ status: 'throttled', limit, children: 'show' }),
     detail: usage && <Usage of={usage} />,
     remedy: limit && (
-      <DialogButton scope="admin" subject={limit} dialog={<EditLimitDialog name={limit} />}>
+      <DialogButton scope="admin" subject={label} dialog={<EditLimitDialog name={limit} />}>
         Raise limit…
       </DialogButton>
     ),
@@ -134,7 +140,7 @@ function throttledRow(incident: Incident, full: Exhausted[]): Row {
 function pausedRow(incident: Incident): Row {
   const { task, queue = '' } = incident;
   const subject = task ? `task ${task}` : `queue ${queue}`;
-  const resume = () => (task ? setTaskPaused(task, false) : setQueueState(queue, 'active'));
+  const resume = () => (task ? setTaskPaused(task, false) : setQueueState(queue, 'paused', 'active'));
   return {
     status: 'paused',
     title: `${capitalize(subject)} is paused`,
@@ -308,6 +314,7 @@ export function Incidents({ overview }: { overview: Overview }) {
   const rows = groups.flatMap((group) =>
     expanded || group.length === ROWS_OF_EACH_CAUSE + 1 ? group : group.slice(0, ROWS_OF_EACH_CAUSE),
   );
+  const caveats = [...(overview.partial ?? []).map((check) => PARTIAL_CHECKS[check]), caveat ?? []].flat();
   const hidden = groups.flat().length - rows.length;
   return (
     <Card title="Needs attention" tools={<span class="muted">Failures of the last hour</span>}>
@@ -318,7 +325,7 @@ export function Incidents({ overview }: { overview: Overview }) {
           ))}
         </ul>
       ) : (
-        <Empty>Nothing needs attention.</Empty>
+        <Empty>{caveats.length ? 'Nothing found so far.' : 'Nothing needs attention.'}</Empty>
       )}
       {hidden > 0 && (
         <Note>
@@ -327,8 +334,7 @@ export function Incidents({ overview }: { overview: Overview }) {
           </button>
         </Note>
       )}
-      {caveat && <Note>{caveat}</Note>}
-      {overview.attention.more_failed && <Note>There are too many failures to count them all.</Note>}
+      {caveats.length > 0 && <Note>{caveats.join(' ')}</Note>}
     </Card>
   );
 }

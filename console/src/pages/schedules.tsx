@@ -1,18 +1,20 @@
 // Schedules, with their next run, the outcome of their last run, and the runs that they skipped.
-import { call, get } from '../api/http';
+import { call } from '../api/http';
 import { REFRESH, useQuery } from '../api/live';
-import { runPath } from '../api/runs';
-import type { Run } from '../api/types';
-import { absoluteTime, count, plainId, plural } from '../lib/format';
-import { link, runLink } from '../lib/route';
-import { ActionButton, Dialog, DialogButton, Field, openDialog } from '../ui/actions';
-import { Empty, Loaded, Note, Page } from '../ui/layout';
+import { absoluteTime, count, duration, plural, toLocalField } from '../lib/format';
+import { link, route, runLink } from '../lib/route';
+import { isFailure } from '../lib/status';
+import { ActionButton, Dialog, DialogButton, editedFields, Field, openDialog, type Submit } from '../ui/actions';
+import { FilterForm } from '../ui/filter-form';
+import { Empty, Facts, Loaded, Note, Page } from '../ui/layout';
+import { mergeLists, NoMatches, usePages, ViewTabs } from '../ui/paging';
 import { StatusBadge } from '../ui/status';
 import { Table, type Column } from '../ui/table';
 import { formatTime, None, RelativeTime } from '../ui/time';
 
-/** Each outcome takes a request, so a long list shows only the first ones. */
-const OUTCOMES_LOADED = 50;
+const PAGE_SIZE = 100;
+/** The server stores this many records of skipped runs. */
+const SKIPS_STORED = 20;
 
 interface Schedule {
   namespace?: string;
@@ -30,13 +32,16 @@ interface Schedule {
   overlap_count: number;
   paused_count: number;
   refused_count: number;
+  jitter_ms: number;
   orphaned: boolean;
+  /** Empty if the last run has been deleted. */
+  lastStatus: string;
 }
 
 interface ScheduleDetails {
-  schedule: Record<string, unknown>;
-  dynamic?: boolean;
-  extra_limits?: string[];
+  schedule: Schedule;
+  start_at?: number;
+  end_at?: number;
   skips: { at: number; reason: string; from: number; until: number; count: number }[];
 }
 
@@ -48,65 +53,90 @@ const SKIP_REASONS: Record<string, string> = {
 };
 export const skipReason = (reason: string) => SKIP_REASONS[reason] ?? reason;
 
-/** put_schedule replaces the whole definition, so an edit sends these fields back unchanged. */
-const KEPT_FIELDS =
-  'lane_id execution_kind input_payload payload_encoding priority creator_identity tags policy missed overlap jitter_ms source'.split(
-    ' ',
-  );
-
 const identify = ({ namespace, name }: Schedule) => ({ namespace, name });
-const loadDetails = (schedule: Schedule, abort?: AbortSignal) =>
-  call<ScheduleDetails>('get_schedule', identify(schedule), abort);
+const useDetails = (schedule: Schedule) =>
+  useQuery('details', (abort) => call<ScheduleDetails>('get_schedule', identify(schedule), abort), REFRESH.onAction);
 
-function SkipsDialog({ schedule }: { schedule: Schedule }) {
-  const details = useQuery('skips', (abort) => loadDetails(schedule, abort));
+function DetailsDialog({ schedule }: { schedule: Schedule }) {
   return (
-    <Dialog title={`Skipped runs of ${schedule.name}`}>
-      <Loaded query={details}>
-        {({ skips }) => (
-          <ul class="boxed-list">
-            {skips.map((skip) => (
-              <li key={`${skip.at} ${skip.from}`}>
-                {formatTime(skip.from, 'zoned')}
-                <span class="muted">
-                  {skipReason(skip.reason)}
-                  {skip.count > 1 && ` (${plural(skip.count, 'time')})`}
-                </span>
-              </li>
-            ))}
-            {!skips.length && <li>Details of these skipped runs are no longer stored.</li>}
-          </ul>
+    <Dialog title={`Schedule ${schedule.name}`}>
+      <Loaded query={useDetails(schedule)}>
+        {({ schedule: { execution_kind, jitter_ms }, start_at, end_at, skips }) => (
+          <>
+            <Facts
+              facts={[
+                ['Task', execution_kind],
+                ['Starts', start_at && formatTime(start_at, 'full')],
+                ['Ends', end_at ? formatTime(end_at, 'full') : 'Never'],
+                ['Jitter', jitter_ms && `Up to ${duration(jitter_ms)}`],
+              ]}
+            />
+            <h3>{skips.length < SKIPS_STORED ? 'Recently skipped runs' : `The last ${SKIPS_STORED} skips`}</h3>
+            <ul class="boxed-list">
+              {skips.map((skip) => (
+                <li key={`${skip.at} ${skip.from}`}>
+                  {formatTime(skip.from, 'zoned')}
+                  <span class="muted">
+                    {skipReason(skip.reason)}
+                    {skip.count > 1 && ` (${plural(skip.count, 'time')})`}
+                  </span>
+                </li>
+              ))}
+              {!skips.length && <li>No skipped runs are stored.</li>}
+            </ul>
+          </>
         )}
       </Loaded>
     </Dialog>
   );
 }
 
+const fieldsOf = ({ schedule: { expression, zone = '' }, start_at, end_at }: ScheduleDetails) => ({
+  expression,
+  zone,
+  start_at: start_at ? toLocalField(start_at) : '',
+  end_at: end_at ? toLocalField(end_at) : '',
+});
+
 function EditDialog({ schedule }: { schedule: Schedule }) {
-  const save = async (field: (name: string) => string) => {
-    const { schedule: stored, dynamic, extra_limits } = await loadDetails(schedule);
-    const kept = Object.fromEntries(KEPT_FIELDS.map((name) => [name, stored[name]]));
-    await call('put_schedule', {
-      ...kept,
-      dynamic,
-      extra_limits,
+  const details = useDetails(schedule);
+  const initial = details.data && fieldsOf(details.data);
+  const save: Submit = async (field) => {
+    // The time 0 removes a date.
+    const valueOf = (name: string) =>
+      name.endsWith('_at') ? new Date(field(name) || 0).getTime() : field(name).trim();
+    const edited = editedFields(initial!, field);
+    if (!edited.length) return 'Nothing was changed';
+    await call('edit_schedule', {
       ...identify(schedule),
-      expression: field('expression').trim(),
-      zone: field('zone').trim() || undefined,
+      ...Object.fromEntries(edited.map((name) => [name, valueOf(name)])),
     });
     return `Saved ${schedule.name}`;
   };
+  const dateField = (name: 'start_at' | 'end_at', label: string) => (
+    <Field label={label} hint={`optional, in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`}>
+      <input name={name} type="datetime-local" max="9999-12-31T23:59" defaultValue={initial![name]} />
+    </Field>
+  );
   return (
-    <Dialog title={`Edit schedule ${schedule.name}`} confirm="Save" onSubmit={save}>
+    <Dialog title={`Edit schedule ${schedule.name}`} confirm="Save" disabled={!initial} onSubmit={save}>
       {schedule.source && (
         <p class="warning">This schedule is defined in code or in a file. The next deploy can overwrite your change.</p>
       )}
-      <Field label="Expression" hint="such as 30 2 * * * or every 10m">
-        <input name="expression" defaultValue={schedule.expression} required />
-      </Field>
-      <Field label="Time zone" hint="such as Europe/Berlin">
-        <input name="zone" defaultValue={schedule.zone} placeholder="UTC" />
-      </Field>
+      <Loaded query={details}>
+        {() => (
+          <>
+            <Field label="Expression" hint="such as 30 2 * * * or every 10m">
+              <input name="expression" defaultValue={initial!.expression} required />
+            </Field>
+            <Field label="Time zone" hint="such as Europe/Berlin">
+              <input name="zone" defaultValue={initial!.zone} placeholder="UTC" />
+            </Field>
+            {dateField('start_at', 'Starts')}
+            {dateField('end_at', 'Ends')}
+          </>
+        )}
+      </Loaded>
     </Dialog>
   );
 }
@@ -133,7 +163,7 @@ function Buttons({ schedule }: { schedule: Schedule }) {
     <>
       <ActionButton
         {...common}
-        action={() => call('run_schedule', identify(schedule))}
+        action={(request_id) => call('run_schedule', { ...identify(schedule), request_id })}
         done={`Submitted a run of ${name}`}
       >
         Run now
@@ -154,15 +184,11 @@ function Buttons({ schedule }: { schedule: Schedule }) {
   );
 }
 
-function LastRun({ id, at, withOutcome }: { id: string; at: number; withOutcome: boolean }) {
-  const { data: run } = useQuery(
-    `${id} ${withOutcome}`,
-    async (abort) => (withOutcome ? get<Run>(`${runPath(id)}?input=false`, abort) : undefined),
-    REFRESH.seldom,
-  );
+function LastRun({ execution_id: id, run_at: at, lastStatus }: Schedule) {
+  if (!id) return <None />;
   return (
     <a class="stacked" href={runLink(id)}>
-      {run && <StatusBadge status={run.status} />}
+      {lastStatus && <StatusBadge status={lastStatus} />}
       <small>
         <RelativeTime at={at} />
       </small>
@@ -177,14 +203,14 @@ function Skipped({ schedule }: { schedule: Schedule }) {
     <button
       class="link"
       aria-label={`${count(skipped)} skipped runs of ${schedule.name}`}
-      onClick={() => openDialog(<SkipsDialog schedule={schedule} />)}
+      onClick={() => openDialog(<DetailsDialog schedule={schedule} />)}
     >
       {count(skipped)}
     </button>
   );
 }
 
-const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
+const COLUMNS: Column<Schedule>[] = [
   {
     name: 'Schedule',
     cell: ({ name, execution_kind: task, orphaned }) => (
@@ -199,9 +225,16 @@ const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
   },
   {
     name: 'When',
-    cell: ({ expression, zone = 'UTC' }) => (
+    cell: (schedule) => (
       <div class="stacked">
-        <code class="name">{expression}</code> <small class="name">{zone}</small>
+        <button
+          class="link expression"
+          title="Show the dates and the skipped runs"
+          onClick={() => openDialog(<DetailsDialog schedule={schedule} />)}
+        >
+          <code class="name">{schedule.expression}</code>
+        </button>
+        <small class="name">{schedule.zone ?? 'UTC'}</small>
       </div>
     ),
   },
@@ -216,65 +249,82 @@ const columnsFor = (all: Schedule[]): Column<Schedule>[] => [
       </div>
     ),
   },
-  {
-    name: 'Last run',
-    cell: (schedule) =>
-      schedule.execution_id ? (
-        <LastRun
-          id={plainId(schedule.execution_id)}
-          at={schedule.run_at}
-          withOutcome={all.indexOf(schedule) < OUTCOMES_LOADED}
-        />
-      ) : (
-        <None />
-      ),
-  },
+  { name: 'Last run', cell: (schedule) => <LastRun {...schedule} /> },
   { name: 'Skipped', cell: (schedule) => <Skipped schedule={schedule} />, class: 'number' },
   { name: 'Actions', cell: (schedule) => <Buttons schedule={schedule} />, class: 'actions' },
 ];
 
-async function listSchedules(args: object, abort: AbortSignal) {
-  type Listed = { schedules: Schedule[]; orphaned?: string[]; next_cursor?: string };
-  const { schedules, orphaned = [], next_cursor } = await call<Listed>('list_schedules', args, abort);
+async function listSchedules(filter: object, abort: AbortSignal) {
+  type Listed = { schedules: Schedule[]; orphaned?: string[]; last_statuses?: string[]; next_cursor?: string };
+  const args = { limit: PAGE_SIZE, with_last_runs: true, ...filter };
+  const {
+    schedules,
+    orphaned = [],
+    last_statuses = [],
+    next_cursor,
+  } = await call<Listed>('list_schedules', args, abort);
   return {
-    schedules: schedules.map((one) => ({ ...one, orphaned: orphaned.includes(one.name) })),
-    more: Boolean(next_cursor),
+    schedules: schedules.map((one, i) => ({
+      ...one,
+      orphaned: orphaned.includes(one.name),
+      lastStatus: last_statuses[i],
+    })),
+    next: next_cursor,
   };
 }
 
 const keyOf = ({ namespace, name }: Schedule) => `${namespace}/${name}`;
+const isFailing = ({ orphaned, lastStatus }: Schedule) => Number(orphaned || isFailure(lastStatus));
 
-/** Thousands of dynamic schedules must not hide the others. */
-async function loadSchedules(abort: AbortSignal) {
-  const first = await listSchedules({ limit: 1000 }, abort);
-  if (!first.more) return first;
-  const others = await listSchedules({ limit: 1000, omit: 'dynamic' }, abort);
-  const all = new Map([...others.schedules, ...first.schedules].map((one) => [keyOf(one), one]));
-  return { schedules: [...all.values()].slice(0, 1000), more: true };
+/** The first page of a long list starts with the failing schedules, and with those that aren't dynamic. */
+async function loadSchedules(
+  filter: { only?: string; contains?: string },
+  cursor: string | undefined,
+  abort: AbortSignal,
+) {
+  const page = await listSchedules({ ...filter, cursor }, abort);
+  if (!page.next || filter.only || filter.contains || cursor) return { ...page, hasMoreFailing: false };
+  const [failing, fixed] = await Promise.all(
+    [{ only: 'failing' }, { omit: 'dynamic' }].map((one) => listSchedules(one, abort)),
+  );
+  const schedules = mergeLists([failing.schedules, fixed.schedules, page.schedules], keyOf);
+  return { schedules, next: page.next, hasMoreFailing: Boolean(failing.next) };
 }
 
 export function SchedulesPage() {
-  const query = useQuery('schedules', loadSchedules);
+  const [only, contains] = ['only', 'name'].map((name) => route.value.query.get(name) ?? undefined);
+  const load = (cursor: string | undefined, abort: AbortSignal) => loadSchedules({ only, contains }, cursor, abort);
+  const query = usePages('after', load, REFRESH.often, `${only} ${contains}`);
+  const actions = (
+    <>
+      <FilterForm fields={{ name: 'Schedule or task' }} />
+      <ViewTabs views={{ failing: 'Failing' }} cursor="after" />
+    </>
+  );
   return (
-    <Page title="Schedules" command={['schedule', 'list']}>
+    <Page title="Schedules" actions={actions} command={['schedule', 'list']}>
       <div class="card">
         <Loaded query={query}>
-          {({ schedules, more }) => (
-            <>
-              {schedules.length ? (
-                <Table label="Schedules" rows={schedules} columns={columnsFor(schedules)} rowKey={keyOf} />
-              ) : (
-                <Empty>
-                  No schedules yet. To run a task every night, for example:{' '}
-                  <code>ff schedule put report '30 2 * * *' report</code>
-                </Empty>
-              )}
-              {more && (
-                <Note>Showing 1,000 schedules, with dynamic ones last. The command below lists all of them.</Note>
-              )}
-            </>
-          )}
+          {({ schedules, next }) =>
+            schedules.length ? (
+              <Table
+                label="Schedules"
+                rows={schedules.toSorted((a, b) => isFailing(b) - isFailing(a))}
+                columns={COLUMNS}
+                rowKey={keyOf}
+              />
+            ) : only || contains || next || query.isLaterPage ? (
+              <NoMatches items="schedules" next={next} />
+            ) : (
+              <Empty>
+                No schedules yet. To run a task every night, for example:{' '}
+                <code>ff schedule put report '30 2 * * *' report</code>
+              </Empty>
+            )
+          }
         </Loaded>
+        {query.data?.hasMoreFailing && <Note>More schedules may be failing. Select “Failing” to list them all.</Note>}
+        {query.pager}
       </div>
     </Page>
   );

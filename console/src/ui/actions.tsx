@@ -1,10 +1,15 @@
 // Buttons and dialogs that change something, and the message that reports the outcome.
+//
+// An action sends the state that the page showed, so that the server can reject it if that state has changed. An action
+// that creates something sends the request ID that it gets here, so that repeating it creates nothing more.
 import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact';
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isOutcomeUnknown } from '../api/http';
 import { refresh } from '../api/live';
 import { may, type Scope } from '../api/session';
+import { capitalize, count } from '../lib/format';
+import { newRequestId } from '../lib/request-id';
 import { Icon } from './icon';
 import { Alert } from './layout';
 
@@ -29,7 +34,7 @@ function showOutcome(outcome: Outcome) {
 }
 
 const describeFailure = (error: unknown) =>
-  (error as Error).message +
+  (error as Error).message.replace(/^(?:the|a|an|only|no|this) /, capitalize) +
   (isOutcomeUnknown(error) ? ' The action may have been applied. It is safe to repeat.' : '');
 
 export function Toast() {
@@ -62,15 +67,24 @@ interface ButtonProps {
 
 const accessibleName = ({ children, subject }: ButtonProps) => subject && `${children} ${subject}`;
 
+/** A slow double click arrives as two single clicks. */
+const REPEAT_WINDOW_MS = 2000;
+
 /** Acts at once, so use it only for what is harmless or easy to undo. */
-export function ActionButton(props: ButtonProps & { action: () => Promise<unknown>; done: string }) {
+export function ActionButton(props: ButtonProps & { action: (requestId: string) => Promise<unknown>; done: string }) {
+  const request = useRef({ id: '', until: 0 });
   const [busy, setBusy] = useState(false);
   if (!may(props.scope)) return null;
   const click = async (event: MouseEvent) => {
     if (busy || isRepeatedClick(event)) return;
     setBusy(true);
-    await props.action().then(
-      () => showToast(props.done),
+    const id = performance.now() < request.current.until ? request.current.id : newRequestId();
+    request.current = { id, until: Infinity };
+    await props.action(id).then(
+      () => {
+        request.current.until = performance.now() + REPEAT_WINDOW_MS;
+        showToast(props.done);
+      },
       (error) => showToast(describeFailure(error), 'bad'),
     );
     setBusy(false);
@@ -103,6 +117,9 @@ export const DialogButton = (props: ButtonProps & { dialog: JSX.Element }) =>
 
 const TEXT_FIELDS = 'dialog :is(input:not([type]), textarea, select)';
 
+/** Returns the message to show, if any. If it throws, the dialog stays open and shows the error. */
+export type Submit = (field: (name: string) => string, requestId: string) => Promise<Outcome>;
+
 interface DialogProps {
   title: string;
   children?: ComponentChildren;
@@ -113,8 +130,7 @@ interface DialogProps {
   stoppable?: boolean;
   danger?: boolean;
   disabled?: boolean;
-  /** Returns the message to show, if any. If it throws, the dialog stays open and shows the error. */
-  onSubmit?: (field: (name: string) => string) => Promise<Outcome>;
+  onSubmit?: Submit;
 }
 
 export function Dialog({ title, children, confirm, dismiss, stoppable, danger, disabled, onSubmit }: DialogProps) {
@@ -138,14 +154,17 @@ export function Dialog({ title, children, confirm, dismiss, stoppable, danger, d
   useEffect(() => () => void (hasFailed.current && refresh()), []);
   // A response or the close event can arrive when the next dialog is already open.
   const closeIfShown = () => element.current && closeDialog();
+  const request = useRef({ id: '', content: '' });
   const isLocked = busy && !stoppable;
   const submit = async (event: TargetedSubmitEvent<HTMLFormElement>) => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
+    const content = JSON.stringify([...form]);
+    if (content !== request.current.content) request.current = { id: newRequestId(), content };
     setBusy(true);
     setError('');
     try {
-      showOutcome(await onSubmit!((name) => (form.get(name) as string | null) ?? ''));
+      showOutcome(await onSubmit!((name) => (form.get(name) as string | null) ?? '', request.current.id));
       closeIfShown();
       refresh();
     } catch (failure) {
@@ -196,7 +215,15 @@ export function Field(props: { label: string; hint?: string; children: Component
   );
 }
 
-export function parseWholeNumber(text: string, label: string, max: number): number {
-  if (/^\d+$/.test(text.trim()) && Number(text) <= max) return Number(text);
-  throw new Error(`Invalid ${label} “${text}”. Enter a whole number from 0 to ${max.toLocaleString('en')}.`);
+export function parseWholeNumber(text: string, label: string, min: number, max: number, advice = ''): number {
+  if (/^\d+$/.test(text.trim()) && Number(text) >= min && Number(text) <= max) return Number(text);
+  throw new Error(`Invalid ${label} “${text}”. Enter a whole number from ${min} to ${count(max)}${advice}.`);
 }
+
+/** Returns undefined for an empty field. The low-level API reads 0 as unlimited, so 0 is never accepted. */
+export const parseBound = (text: string, label: string, max: number) =>
+  text.trim() ? parseWholeNumber(text, label, 1, max, ', or leave the field empty for no limit') : undefined;
+
+/** The names of the fields that the user has edited. An edit sends only these, so it keeps other users' changes. */
+export const editedFields = <Name extends string>(initial: Record<Name, string>, field: (name: string) => string) =>
+  (Object.keys(initial) as Name[]).filter((name) => field(name).trim() !== initial[name]);

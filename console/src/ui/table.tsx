@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks';
 import { atLeast, count } from '../lib/format';
 import { Note } from './layout';
 
-const ROWS_PER_CLICK = 200;
+export const ROWS_PER_CLICK = 200;
 
 export interface Column<T> {
   name: string;

@@ -28,7 +28,8 @@ static enum ff_rc priority_run(struct tx *tx, const void *args, const void *prep
   TRY(execution_load(tx, id, &read, e));
   if (read->lifecycle_phase != FF_lifecycle_phase_runnable ||
       !execution_is_ready(read))
-    return error_set(e, FF_CODE_execution_not_eligible, NULL);
+    return error_set(e, FF_CODE_execution_not_eligible,
+                     "only a run that is waiting for a worker can change its priority");
 
   int32_t wanted = a->new_priority;
   struct execution *x = tx_edit_execution(tx, read);

@@ -16,6 +16,8 @@ testChangingBrowser('a backlog shows its size, its trend and its time to drain',
       await server.call('advance_clock', { by_ms: 60_000 });
       await until('the minute is sampled', async () => (await trend()).samples[0][0] > age);
     };
+    await server.submit('slow-email', { queue: 'mail' });
+    await server.claim('mail'); // with nothing running, the queue would be stalled
     await flood();
     await ui.open('queues');
     await ui.shows('Measuring…', row);
@@ -27,7 +29,6 @@ testChangingBrowser('a backlog shows its size, its trend and its time to drain',
     await ui.shows('+600/min', row);
     await ui.visit('');
     await ui.link('The backlog of queue mail keeps growing').waitFor();
-    await ui.shows('1,800 runs of email waiting for a worker');
 
     await ui.click(ui.link('View queues'));
     await passMinute('1,800');

@@ -31,7 +31,7 @@ async function createSubjects(server) {
 
 /** Each row is the dialog's component, a page, and the button or function that opens the dialog there. */
 const dialogsOf = (ui, [failedFlow, openFlow]) => [
-  ['Skips', 'schedules', /skipped runs of poll/],
+  ['ScheduleDetails', 'schedules', /skipped runs of poll/],
   ['EditSchedule', 'schedules', 'Edit… poll'],
   ['PauseSchedule', 'schedules', 'Pause… poll'],
   ['Drain', 'queues', 'Drain… review'],

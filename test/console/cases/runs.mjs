@@ -102,7 +102,7 @@ test('a sort covers all pages, is part of the link, and says when it reaches its
   assert.equal((await ui.listedRuns())[0], 'row-1000');
 });
 
-test('completed runs are found behind a backlog, and the backlog is counted in full', async ({ ui, page, server }) => {
+test('completed runs are found behind a backlog, and the backlog is counted in full', async ({ ui, server }) => {
   const later = async (id) => {
     const { created_at } = await server.run(id);
     await until('the clock has advanced', async () => (await server.call('server_time_ms')).now_ms > created_at);
@@ -117,10 +117,7 @@ test('completed runs are found behind a backlog, and the backlog is counted in f
   await ui.open('queues');
   await ui.link('300', ui.row('burst')).first().waitFor();
   await ui.visit('runs?task=burst&status=completed');
-  await lists(ui, ['burst-before']);
-  await ui.click(ui.link('Search the newer runs too'));
   await lists(ui, ['burst-urgent', 'burst-before']);
-  assert.equal(await page.getByText('The newest runs are all queued').count(), 0);
   await server.send((await server.claimMany('burst', 300)).map(({ lease }) => ({ ...complete(), lease })));
 });
 

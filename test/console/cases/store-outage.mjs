@@ -7,12 +7,14 @@ import { Server, startPostgres } from '../server.mjs';
 
 const MESSAGE = /the store is unavailable; check that the database is running/i;
 
-/** Forwards connections to the database, except between cut() and restore(). */
+/** Forwards connections to the database, except between cut() and restore(), and while it is frozen. */
 async function startRelay(databasePort) {
   const sockets = [];
+  let isFrozen = false;
   const relay = createServer((client) => {
     const database = connect(databasePort, '127.0.0.1');
     for (const socket of [client, database]) sockets.push(socket.on('error', () => {}));
+    if (isFrozen) client.cork();
     client.pipe(database).pipe(client);
   });
   await once(relay.listen(0, '127.0.0.1'), 'listening');
@@ -21,7 +23,11 @@ async function startRelay(databasePort) {
     relay.close();
     for (const socket of sockets) socket.destroy();
   };
-  return { port, cut, restore: () => relay.listen(port, '127.0.0.1') };
+  const setFrozen = (value) => {
+    isFrozen = value;
+    for (const socket of sockets) socket[isFrozen ? 'cork' : 'uncork']();
+  };
+  return { port, cut, setFrozen, restore: () => relay.listen(port, '127.0.0.1') };
 }
 
 testChangingBrowser('a store outage is explained on every page until it ends', async ({ page }) => {
@@ -35,6 +41,11 @@ testChangingBrowser('a store outage is explained on every page until it ends', a
     await server.submit('order', { key: 'order-7' });
     await ui.open('');
     await ui.link('order-7').waitFor();
+    relay.setFrozen(true);
+    await ui.shows(/Updates are delayed|the store is unavailable/i);
+    relay.setFrozen(false);
+    await page.getByRole('alert').waitFor({ state: 'detached' });
+
     await ui.visit('runs/order-7');
     await ui.press('Cancel run…');
     await ui.button('Cancel 1 run').waitFor();

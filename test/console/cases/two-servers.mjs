@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { Console, testChangingBrowser } from '../harness.mjs';
 import { withTwoServers } from '../proxy.mjs';
-import { fail } from '../server.mjs';
+import { ask, fail, suspend } from '../server.mjs';
 
 testChangingBrowser('a page stays current and its actions work while either server is down', ({ page }) =>
   withTwoServers(async ({ servers, origin }) => {
@@ -25,6 +25,12 @@ testChangingBrowser('a page stays current and its actions work while either serv
       assert.equal(await running.status(key), 'cancelled');
       await stopped.start();
     }
+
+    // The stream of changes is on the first server, because the second one has just restarted.
+    servers[0].child.kill('SIGSTOP');
+    await ui.shows('Updates are delayed');
+    await servers[1].work('ship-frozen', {}, ask('Ship it?'), suspend());
+    await ui.link('Approvals 1').waitFor(); // the count comes from the stream
 
     for (const server of servers) await server.stop('SIGKILL');
     await ui.shows('Connection lost');

@@ -1,7 +1,8 @@
 // The list of published events.
 import { REFRESH, useQuery } from '../../api/live';
 import { isUnlimited } from '../../api/session';
-import { link, navigate, route, runLink } from '../../lib/route';
+import { link, route, runLink } from '../../lib/route';
+import { FilterForm } from '../../ui/filter-form';
 import { Empty, Loaded, Page, Pager } from '../../ui/layout';
 import { StatusBadge } from '../../ui/status';
 import { Table, type Column } from '../../ui/table';
@@ -45,28 +46,13 @@ export const EventTable = ({ label, events }: { label: string; events: Published
   <Table label={label} rows={events} columns={COLUMNS} rowKey={({ id }) => id} />
 );
 
-function Filters({ name, subject }: { name: string; subject: string }) {
-  const apply = (event: SubmitEvent) => {
-    event.preventDefault();
-    const fields = Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement));
-    navigate(link('events', '', fields as Record<string, string>));
-  };
-  return (
-    <form class="event-filters" key={`${name}\n${subject}`} onSubmit={apply}>
-      <input type="search" name="name" aria-label="Event name" placeholder="Event name" defaultValue={name} />
-      <input type="search" name="subject" aria-label="Subject" placeholder="Subject" defaultValue={subject} />
-      <button>Filter</button>
-    </form>
-  );
-}
-
 export function EventsPage() {
   const [name, subject, after] = ['name', 'subject', 'after'].map((field) => route.value.query.get(field) ?? '');
   const pageLink = (cursor?: string) => link('events', '', { name, subject, after: cursor });
   const load = (abort: AbortSignal) => listEvents({ name, subject, after }, abort);
   const query = useQuery(pageLink(after), load, after ? REFRESH.onAction : REFRESH.often);
   return (
-    <Page title="Published events" actions={<Filters name={name} subject={subject} />}>
+    <Page title="Published events" actions={<FilterForm fields={{ name: 'Event name', subject: 'Subject' }} />}>
       <div class="card">
         <Loaded query={query}>
           {({ events, next }) => (

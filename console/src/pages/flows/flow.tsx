@@ -1,10 +1,10 @@
 // One flow: the graph of its steps, its critical path, and its pending approvals.
-import { call, get, type ApiError } from '../../api/http';
+import { useState } from 'preact/hooks';
+import { call, decodeBase64, get, type ApiError } from '../../api/http';
 import { useQuery } from '../../api/live';
-import { retryRun } from '../../api/runs';
-import type { Execution } from '../../api/types';
+import { describeRun, retryRun } from '../../api/runs';
 import { serverNow } from '../../lib/clock';
-import { duration, plainId, plural, reasonLine, taskName } from '../../lib/format';
+import { count, duration, plainId, plural, reasonLine, taskName } from '../../lib/format';
 import { link, route, runLink } from '../../lib/route';
 import { appearanceOf, isFailure, statusLabel, STATUSES_OF_STATE } from '../../lib/status';
 import { Dialog, DialogButton, Field } from '../../ui/actions';
@@ -12,12 +12,13 @@ import { Card, Empty, Loaded, Note, Page } from '../../ui/layout';
 import { StatusBadge, StatusIcon } from '../../ui/status';
 import { Table, type Column } from '../../ui/table';
 import { Elapsed } from '../../ui/time';
-import { loadFlowApproval } from '../approvals';
-import { ApprovalButtons, awaitsFlowApproval, type Approval } from '../approve';
+import { ApprovalButtons, awaitsFlowApproval, FLOW_QUESTION, type Approval } from '../approve';
 import { assignRows, criticalPath, dependenciesOf, type Edge, type Member } from './layout';
 import { loadFlow, type Flow } from './list';
 
-const STEPS_LISTED = 200;
+/** A question takes two requests. The rows of further approvals link to their runs. */
+const QUESTIONS_LOADED = 50;
+const MAX_QUESTION_LENGTH = 1024;
 const PATH_NAMES = 12;
 const NODE = { width: 170, height: 38, columnPitch: 215, rowPitch: 48 };
 
@@ -25,37 +26,45 @@ interface FlowData {
   flow: Flow;
   members: Member[];
   edges: Edge[];
+  /** The graph omits some members. */
+  more?: boolean;
   approvals: Approval[];
 }
 
 const nameOf = (member: Member) => taskName({ task: member.execution_kind, tags: member.tags }) || '–';
 
 function statusOf(member: Member): string {
-  if (awaitsFlowApproval(member)) return 'awaiting_approval';
   if (member.public_state === 'waiting_children') return 'awaiting_dependencies';
-  return member.status ?? STATUSES_OF_STATE[member.public_state]?.[0] ?? member.public_state;
+  return member.status || STATUSES_OF_STATE[member.public_state]?.[0] || member.public_state;
 }
 
-async function addDetails(member: Member, abort: AbortSignal) {
-  type Described = { execution: Execution; details: { status: string } } | null;
-  const run = await call<Described>('describe_run', { execution_id: member.execution_id }, abort);
-  Object.assign(member, run?.execution, { status: run?.details.status });
+/** The question of a flow's step is its input. */
+async function loadApproval(member: Member, abort: AbortSignal): Promise<Approval[]> {
+  const { execution_id } = member;
+  const [execution, input] = await Promise.all([
+    describeRun(execution_id, abort),
+    call<{ input_payload?: string; payload_encoding?: string }>('read_execution_context', { execution_id }, abort),
+  ]);
+  if (!execution || !awaitsFlowApproval(execution)) return [];
+  const text = /^(text|utf-?8|text\/plain)$/.test(input.payload_encoding ?? '') && decodeBase64(input.input_payload);
+  const question = text && text.length <= MAX_QUESTION_LENGTH ? text : FLOW_QUESTION;
+  return [
+    { run: { id: plainId(execution_id), task: nameOf(member) }, question, waitpoint: execution.current_waitpoint_id },
+  ];
 }
+
+const isAsking = (member: Member) => member.status === 'awaiting_approval';
+const needsAttention = (member: Member) => Number(isFailure(member.status) || isAsking(member));
 
 async function loadFlowData(id: string, abort: AbortSignal): Promise<FlowData> {
   const flow = /^[0-9a-f-]{36}$/i.test(id) && (await loadFlow(id, abort));
   if (!flow) throw new Error(`No flow has the ID “${id}”. Choose one from the list of flows.`);
-  const graph = await get<Pick<FlowData, 'members' | 'edges'>>(`v1/flows/${id}/graph`, abort);
-  // The graph doesn't say why a step is waiting or has failed.
-  const unexplained = ['suspended', 'failed', 'delayed', 'rate_limited', 'waiting'].flatMap((state) =>
-    graph.members.filter(({ public_state }) => public_state === state),
-  );
-  await Promise.all(unexplained.slice(0, STEPS_LISTED).map((member) => addDetails(member, abort)));
-  const asking = graph.members.slice(0, STEPS_LISTED).filter(awaitsFlowApproval);
-  const approvals = await Promise.all(
-    asking.map((member) => loadFlowApproval({ id: plainId(member.execution_id), task: nameOf(member) }, abort)),
-  );
-  return { flow, ...graph, approvals: approvals.flat() };
+  type Graph = Pick<FlowData, 'members' | 'edges' | 'more'> & { statuses: string[] };
+  const { statuses, ...graph } = await get<Graph>(`v1/flows/${id}/graph`, abort);
+  const members = graph.members.map((member, i) => ({ ...member, status: statuses[i] }));
+  const asking = members.filter(isAsking).slice(0, QUESTIONS_LOADED);
+  const approvals = await Promise.all(asking.map((member) => loadApproval(member, abort)));
+  return { flow, ...graph, members, approvals: approvals.flat() };
 }
 
 /** A node has room for two lines. Names that are alike mostly differ in their end. */
@@ -118,7 +127,8 @@ function Graph({ members, edges }: FlowData) {
   );
 }
 
-function Steps({ flow, members, approvals }: FlowData) {
+function Steps({ flow, members, more, approvals }: FlowData) {
+  const [search, setSearch] = useState('');
   const approvalOf = (member: Member) => approvals.find(({ run }) => run.id === plainId(member.execution_id));
   const columns: Column<Member>[] = [
     {
@@ -145,28 +155,51 @@ function Steps({ flow, members, approvals }: FlowData) {
     },
     {
       name: 'Actions',
-      cell: (member) => approvalOf(member) && <ApprovalButtons approval={approvalOf(member)!} />,
+      cell: (member) =>
+        approvalOf(member) ? (
+          <ApprovalButtons approval={approvalOf(member)!} />
+        ) : (
+          isAsking(member) && (
+            <a class="button" href={runLink(member.execution_id)}>
+              Review
+            </a>
+          )
+        ),
       class: 'actions',
     },
   ];
+  const rows = members
+    .filter((member) =>
+      `${nameOf(member)} ${statusLabel(statusOf(member))}`.toLowerCase().includes(search.toLowerCase()),
+    )
+    .sort((a, b) => needsAttention(b) - needsAttention(a) || a.level - b.level);
+  const filter = (
+    <input
+      type="search"
+      aria-label="Filter steps"
+      placeholder="Filter by name or status"
+      onInput={(event) => setSearch(event.currentTarget.value)}
+    />
+  );
   return (
-    <Card title="Steps">
-      <Table
-        label="Steps"
-        rows={members.slice(0, STEPS_LISTED).sort((a, b) => a.level - b.level)}
-        columns={columns}
-        rowKey={(member) => member.execution_id}
-      />
-      {members.length > STEPS_LISTED && (
+    <Card title="Steps" tools={filter}>
+      {rows.length ? (
+        <Table label="Steps" rows={rows} columns={columns} rowKey={(member) => member.execution_id} />
+      ) : (
+        <Empty>No matching steps.</Empty>
+      )}
+      {more && (
         <Note>
-          Showing the first {STEPS_LISTED} steps. To list all steps, run <code>ff flow members {flow.flow_id}</code>.
+          This page covers only {count(members.length)} of the flow's {count(flow.node_count)} steps. To list all steps,
+          run <code>ff flow members {flow.flow_id}</code>.
         </Note>
       )}
     </Card>
   );
 }
 
-const wasAlreadyRetried = ({ code, reason }: ApiError) => code === 'execution_not_terminal' || reason === 'completed';
+const wasAlreadyRetried = ({ code, reason }: ApiError) =>
+  code === 'execution_not_terminal' || reason === 'completed' || reason === 'retried';
 
 function RetryFlowDialog({ members }: { members: Member[] }) {
   const steps = members
@@ -178,14 +211,15 @@ function RetryFlowDialog({ members }: { members: Member[] }) {
     let retried = 0;
     for (const step of failed) {
       try {
-        await retryRun(plainId(step.execution_id));
+        await retryRun(plainId(step.execution_id), { finished_at: step.completed_at });
         retried++;
       } catch (error) {
         if (!wasAlreadyRetried(error as ApiError)) throw error;
       }
     }
     const skipped = failed.length - retried;
-    return `Retried ${plural(retried, 'failed step')}${skipped ? `. Skipped ${plural(skipped, 'step')}: already retried.` : ''}`;
+    const done = `Retried ${plural(retried, 'failed step')}`;
+    return skipped ? { warning: `${done}. Skipped ${plural(skipped, 'step')}: already retried.` } : done;
   };
   return (
     <Dialog title={`Retry ${plural(steps.length, 'failed or skipped step')}?`} confirm="Retry" onSubmit={retry}>
@@ -201,6 +235,8 @@ function RetryFlowDialog({ members }: { members: Member[] }) {
 function CancelFlowDialog({ flow }: { flow: Flow }) {
   const cancel = async (field: (name: string) => string) => {
     const reason = field('reason') || 'Cancelled from the console';
+    // The server would also mark a finished flow as cancelled, because a program can still add steps to it.
+    if (!(await loadFlow(flow.flow_id))?.members_alive) throw new Error('This flow has already finished.');
     await call('cancel_flow', { flow_id: flow.flow_id, cancellation_policy: 'cancel_all', reason });
     return 'Flow cancelled';
   };

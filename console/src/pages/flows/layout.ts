@@ -3,8 +3,8 @@ import type { Execution } from '../../api/types';
 
 export interface Member extends Execution {
   level: number;
-  /** Absent until the member's run has been read. */
-  status?: string;
+  /** Empty if the member's run has been deleted. */
+  status: string;
 }
 
 export interface Edge {

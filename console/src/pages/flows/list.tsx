@@ -20,7 +20,7 @@ export interface Flow {
   members_failed: number;
 }
 
-export const loadFlow = async (flow_id: string, abort: AbortSignal) =>
+export const loadFlow = async (flow_id: string, abort?: AbortSignal) =>
   (await call<{ flow: Flow } | null>('describe_flow', { flow_id }, abort))?.flow;
 
 async function loadFlows(cursor: string, abort: AbortSignal) {

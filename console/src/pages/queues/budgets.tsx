@@ -1,8 +1,8 @@
 // Budgets and quotas. Most deployments have none, so their cards appear only if they do.
 import { call } from '../../api/http';
-import { REFRESH } from '../../api/live';
+import { REFRESH, useQuery } from '../../api/live';
 import { count, duration } from '../../lib/format';
-import { Dialog, DialogButton, Field, parseWholeNumber } from '../../ui/actions';
+import { Dialog, DialogButton, editedFields, Field, parseBound, type Submit } from '../../ui/actions';
 import { Card, Loaded } from '../../ui/layout';
 import { usePages } from '../../ui/paging';
 import { StatusBadge } from '../../ui/status';
@@ -38,35 +38,67 @@ const Capacity = ({ full }: { full: boolean }) =>
   full ? <StatusBadge status="throttled" label="Full" /> : <StatusBadge status="ok" label="Available" />;
 
 function EditBudgetDialog({ budget }: { budget: Budget }) {
-  const save = async (field: (name: string) => string) => {
-    const limits = budget.limits.map((limit) => ({
-      ...limit,
-      hard_limit: parseWholeNumber(field(limit.dimension), `limit for ${limit.dimension}`, Number.MAX_SAFE_INTEGER),
-    }));
+  const initial = Object.fromEntries(
+    budget.limits.map(({ dimension, hard_limit }) => [dimension, `${hard_limit || ''}`]),
+  );
+  const save: Submit = async (field) => {
+    const edited = editedFields(initial, field);
+    if (!edited.length) return 'Nothing was changed';
+    const limits = budget.limits
+      .filter(({ dimension }) => edited.includes(dimension))
+      .map((limit) => ({
+        ...limit,
+        hard_limit: parseBound(field(limit.dimension), `limit for ${limit.dimension}`, Number.MAX_SAFE_INTEGER) ?? 0,
+      }));
     await call('update_budget_limits', { budget_id: budget.budget_id, limits });
     return 'Budget saved';
   };
   return (
     <Dialog title={`Edit budget ${budgetName(budget)}`} confirm="Save" onSubmit={save}>
-      {budget.limits.map(({ dimension, hard_limit }) => (
-        <Field key={dimension} label={dimension} hint="0 for unlimited">
-          <input name={dimension} inputMode="numeric" defaultValue={`${hard_limit}`} />
+      {budget.limits.map(({ dimension }) => (
+        <Field key={dimension} label={dimension} hint="empty for unlimited">
+          <input name={dimension} inputMode="numeric" defaultValue={initial[dimension]} />
         </Field>
       ))}
     </Dialog>
   );
 }
 
-const ResetBudgetDialog = ({ budget }: { budget: Budget }) => (
-  <Dialog
-    title={`Reset budget ${budgetName(budget)}?`}
-    confirm="Reset budget"
-    danger
-    onSubmit={async () => (await call('reset_budget', { budget_id: budget.budget_id }), 'Budget reset')}
-  >
-    <p>Its usage returns to zero, so runs can spend the full budget again. This cannot be undone.</p>
-  </Dialog>
+const Usage = ({ limits, usage }: Budget) => (
+  <>
+    {limits.map(({ dimension, hard_limit }) => (
+      <Meter
+        unit={dimension}
+        max={hard_limit}
+        used={usage.find((entry) => entry.dimension === dimension)?.amount ?? 0}
+      />
+    ))}
+  </>
 );
+
+/** The list lacks the number of resets, so the dialog loads and shows the usage that it will reset. */
+function ResetBudgetDialog({ budget }: { budget: Budget }) {
+  const { budget_id } = budget;
+  const load = (abort: AbortSignal) =>
+    call<Budget & { reset_count: number }>('get_budget_status', { budget_id }, abort);
+  const status = useQuery(budget_id, load, REFRESH.onAction);
+  const reset = async () => (
+    await call('reset_budget', { budget_id, reset_count: status.data!.reset_count }),
+    'Budget reset'
+  );
+  return (
+    <Dialog
+      title={`Reset budget ${budgetName(budget)}?`}
+      confirm="Reset budget"
+      danger
+      disabled={!status.data}
+      onSubmit={reset}
+    >
+      <Loaded query={status}>{(current) => <Usage {...current} />}</Loaded>
+      <p>Its usage returns to zero, so runs can spend the full budget again. This cannot be undone.</p>
+    </Dialog>
+  );
+}
 
 const BUDGET_COLUMNS: Column<Budget>[] = [
   {
@@ -79,18 +111,7 @@ const BUDGET_COLUMNS: Column<Budget>[] = [
     class: 'title',
   },
   { name: 'Status', cell: (budget) => <Capacity full={budget.exhausted} />, class: 'status' },
-  {
-    name: 'Usage',
-    cell: ({ limits, usage }) =>
-      limits.map(({ dimension, hard_limit }) => (
-        <Meter
-          unit={dimension}
-          max={hard_limit}
-          used={usage.find((entry) => entry.dimension === dimension)?.amount ?? 0}
-        />
-      )),
-    class: 'fill',
-  },
+  { name: 'Usage', cell: (budget) => <Usage {...budget} />, class: 'fill' },
   { name: 'Next reset', cell: (budget) => <Time at={budget.next_reset_at} /> },
   {
     name: 'Actions',

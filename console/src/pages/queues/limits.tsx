@@ -2,15 +2,18 @@
 import { useState } from 'preact/hooks';
 import { call } from '../../api/http';
 import { overview, REFRESH, useQuery } from '../../api/live';
-import { count, plural, rateLimit } from '../../lib/format';
-import { runsLink } from '../../lib/route';
-import { Dialog, DialogButton, Field, parseWholeNumber } from '../../ui/actions';
-import { Card, Empty, Loaded } from '../../ui/layout';
+import { atLeast, count, plural, rateLimit } from '../../lib/format';
+import { route, runsLink } from '../../lib/route';
+import { Dialog, DialogButton, editedFields, Field, parseBound, type Submit } from '../../ui/actions';
+import { FilterForm } from '../../ui/filter-form';
+import { Card, Empty, Loaded, Note } from '../../ui/layout';
+import { mergeLists, NoMatches, usePages, ViewTabs } from '../../ui/paging';
 import { StatusBadge } from '../../ui/status';
 import { Table, type Column } from '../../ui/table';
 import { None, RelativeTime } from '../../ui/time';
 
 const MAX_BOUND = 999_999_999;
+const PAGE_SIZE = 200;
 
 interface Bounds {
   max_running: number;
@@ -20,6 +23,8 @@ interface Bounds {
 
 interface Limit extends Bounds {
   limit: string;
+  /** The name to show, which has the text of a hashed key. */
+  label: string;
   defined: boolean;
   inherited?: boolean;
   running: number;
@@ -28,8 +33,12 @@ interface Limit extends Bounds {
   room_at: number;
 }
 
-const loadLimits = async (abort?: AbortSignal) =>
-  (await call<{ limits: Limit[] }>('list_limits', { limit: 1000 }, abort)).limits;
+async function listLimits(args: object, abort: AbortSignal) {
+  type Page = { limits: Limit[]; labels?: string[]; next_cursor?: string };
+  const { limits, labels, next_cursor } = await call<Page>('list_limits', { limit: PAGE_SIZE, ...args }, abort);
+  return { limits: limits.map((one, i) => ({ ...one, label: labels?.[i] || one.limit })), next: next_cursor };
+}
+
 const isPattern = (limit: Limit) => limit.limit.endsWith(':*');
 const patternOf = (limit: Limit, all: Limit[]) =>
   all.find((other) => other !== limit && other.limit === `${limit.limit.split(':')[0]}:*` && limit.limit.includes(':'));
@@ -60,51 +69,57 @@ export function Meter({ used, max, unit }: { used: number; max: number; unit: st
   );
 }
 
+const fieldsOf = ({ max_running, max_open, per = '' }: Bounds) => ({
+  running: `${max_running || ''}`,
+  open: `${max_open || ''}`,
+  per,
+});
+
 function LimitFields({ bounds }: { bounds: Bounds }) {
+  const { running, open, per } = fieldsOf(bounds);
   return (
     <>
       <Field label="Running" hint="runs on a worker at once; empty for unlimited">
-        <input name="running" inputMode="numeric" defaultValue={`${bounds.max_running || ''}`} />
+        <input name="running" inputMode="numeric" defaultValue={running} />
       </Field>
       <Field label="In progress" hint="started and unfinished runs, including waiting ones">
-        <input name="open" inputMode="numeric" defaultValue={`${bounds.max_open || ''}`} />
+        <input name="open" inputMode="numeric" defaultValue={open} />
       </Field>
       <Field label="Rate" hint="starts in a window, such as 1m=500,1h=9000">
-        <input name="per" defaultValue={bounds.per} />
+        <input name="per" defaultValue={per} />
       </Field>
     </>
   );
 }
 
-export function EditLimitDialog({ name }: { name: string }) {
-  const limits = useQuery(name, loadLimits, REFRESH.onAction);
-  const [editsPattern, setEditsPattern] = useState(false);
-  const limit = limits.data?.find((entry) => entry.limit === name);
-  const pattern = limit && patternOf(limit, limits.data!);
-  const target = editsPattern ? pattern : limit;
-  const save = async (field: (name: string) => string) => {
-    const bound = (fieldName: string, label: string) =>
-      parseWholeNumber(field(fieldName).trim() || '0', label, MAX_BOUND);
-    const [running, open, per] = [
-      bound('running', 'number of running runs'),
-      bound('open', 'number of runs in progress'),
-      field('per').trim(),
-    ];
-    const before = target!;
-    // The server keeps the untouched bounds, so that saving does not undo a concurrent change to them.
-    const untouched = {
-      running: running === before.max_running,
-      open: open === before.max_open,
-      per: per === (before.per ?? ''),
-    };
-    const keep_bounds = Object.entries(untouched).flatMap(([bound, isSame]) => (isSame && before.defined ? bound : []));
-    const changed = Object.entries({ running, open, per }).filter(
-      ([bound, value]) => value && !keep_bounds.includes(bound),
-    );
-    await call('set_limit', { limit: before.limit, ...Object.fromEntries(changed), keep_bounds });
-    const after = (await loadLimits().catch(() => [])).find((entry) => entry.limit === before.limit);
-    return `Changed ${before.limit}${after ? ` from ${describeBounds(before)} to ${describeBounds(after)}` : ''}`;
+async function saveLimit(shown: Limit, field: (name: string) => string): Promise<string> {
+  const { limit, label } = shown;
+  const bounds = {
+    running: parseBound(field('running'), 'number of running runs', MAX_BOUND),
+    open: parseBound(field('open'), 'number of runs in progress', MAX_BOUND),
+    per: field('per').trim() || undefined,
   };
+  const edited = editedFields(fieldsOf(shown), field);
+  if (!edited.length) return 'Nothing was changed';
+  if (!shown.defined) return (await call('set_limit', { limit, ...bounds }), `Defined ${label}`);
+  const byOutcome = await call<Record<string, { before: Bounds; after: Bounds }>>('edit_limit', {
+    limit,
+    ...Object.fromEntries(edited.map((name) => [name, bounds[name]])),
+    remove: edited.filter((name) => !bounds[name]),
+  });
+  const [{ before, after }] = Object.values(byOutcome);
+  return `Changed ${label} from ${describeBounds(before)} to ${describeBounds(after)}`;
+}
+
+export function EditLimitDialog({ name }: { name: string }) {
+  const query = useQuery(name, (abort) => listLimits({ name }, abort), REFRESH.onAction);
+  const [editsPattern, setEditsPattern] = useState(false);
+  const limits = query.data?.limits ?? [];
+  const limit = limits.find((entry) => entry.limit === name);
+  const pattern = limit && patternOf(limit, limits);
+  const target = editsPattern ? pattern : limit;
+  const label = limit?.label ?? name;
+  const save: Submit = (field) => saveLimit(target!, field);
   const choice = (forPattern: boolean, label: string) => (
     <label class="checkbox">
       <input
@@ -117,24 +132,22 @@ export function EditLimitDialog({ name }: { name: string }) {
     </label>
   );
   return (
-    <Dialog title={`Edit limit ${name}`} confirm="Save" disabled={!target} onSubmit={save}>
-      <Loaded query={limits}>
+    <Dialog title={`Edit limit ${label}`} confirm="Save" disabled={!target} onSubmit={save}>
+      <Loaded query={query}>
         {() =>
           target ? (
             <>
               <p>Currently {describeBounds(target)}.</p>
               {pattern && limit.inherited && (
                 <div role="radiogroup" aria-label="Apply to">
-                  {choice(false, `Override for ${name} only. Later changes to ${pattern.limit} won't apply to it.`)}
+                  {choice(false, `Override for ${label} only. Later changes to ${pattern.limit} won't apply to it.`)}
                   {choice(true, `Change ${pattern.limit} for every key without an override.`)}
                 </div>
               )}
               <LimitFields bounds={target} />
             </>
           ) : (
-            <p>
-              This limit is not among the first 1,000. Change it with <code>ff limit set</code>.
-            </p>
+            <p>This limit no longer exists.</p>
           )
         }
       </Loaded>
@@ -144,11 +157,11 @@ export function EditLimitDialog({ name }: { name: string }) {
 
 const RemoveOverrideDialog = ({ limit, pattern }: { limit: Limit; pattern: Limit }) => (
   <Dialog
-    title={`Remove the override of ${limit.limit}?`}
+    title={`Remove the override of ${limit.label}?`}
     confirm="Remove override"
     onSubmit={async () => (
       await call('delete_limit', { limit: limit.limit }),
-      `${limit.limit} follows ${pattern.limit}`
+      `${limit.label} follows ${pattern.limit}`
     )}
   >
     <p>
@@ -179,11 +192,13 @@ function LimitUsage({ limit }: { limit: Limit }) {
 }
 
 function ThrottledRuns({ limit }: { limit: Limit }) {
-  const held = overview.value?.incidents?.find((incident) => incident.limit === limit.limit)?.count;
+  const { count: held, more } = overview.value?.incidents?.find((incident) => incident.limit === limit.limit) ?? {};
   if (!held && (!limit.waits || isPattern(limit))) return <None />;
   return (
     <>
-      <a href={runsLink({ status: 'throttled', limit: limit.limit })}>{held ? plural(held, 'run') : 'View runs'}</a>
+      <a href={runsLink({ status: 'throttled', limit: limit.limit })}>
+        {!held ? 'View runs' : more ? `${atLeast(held, more)} runs` : plural(held, 'run')}
+      </a>
       {limit.room_at > 0 && (
         <small>
           {' '}
@@ -203,13 +218,13 @@ function limitColumns(all: Limit[]): Column<Limit>[] {
         {pattern && (
           <DialogButton
             scope="admin"
-            subject={limit.limit}
+            subject={limit.label}
             dialog={<RemoveOverrideDialog limit={limit} pattern={pattern} />}
           >
             Remove override…
           </DialogButton>
         )}
-        <DialogButton scope="admin" subject={limit.limit} dialog={<EditLimitDialog name={limit.limit} />}>
+        <DialogButton scope="admin" subject={limit.label} dialog={<EditLimitDialog name={limit.limit} />}>
           Edit…
         </DialogButton>
       </>
@@ -220,7 +235,7 @@ function limitColumns(all: Limit[]): Column<Limit>[] {
       name: 'Limit',
       cell: (limit) => (
         <div class="name">
-          {limit.limit} {overridden(limit) && <span class="tag">override</span>}
+          {limit.label} {overridden(limit) && <span class="tag">override</span>}
         </div>
       ),
       class: 'title',
@@ -232,25 +247,58 @@ function limitColumns(all: Limit[]): Column<Limit>[] {
   ];
 }
 
+/** The first page of a long list starts with the limits that hold runs. Other pages need the patterns of their keys. */
+async function loadLimits(
+  filter: { only?: string; contains?: string },
+  cursor: string | undefined,
+  abort: AbortSignal,
+) {
+  const { limits, next } = await listLimits({ ...filter, cursor }, abort);
+  if (filter.only || filter.contains || cursor) {
+    const patterns = await listLimits({ only: 'defined', contains: ':*' }, abort);
+    return { limits, next, patterns: [...limits, ...patterns.limits] };
+  }
+  const waiting = next ? await listLimits({ only: 'waiting' }, abort) : undefined;
+  const merged = mergeLists([waiting?.limits ?? [], limits], ({ limit }) => limit);
+  return { limits: merged, next, patterns: limits, hasMoreWaiting: Boolean(waiting?.next) };
+}
+
+/** A name of which only the keys have bounds would be noise beside them. */
+const isWorthListing = ({ limit, defined, max_running, max_open, per }: Limit) =>
+  !defined || max_running || max_open || per || limit.includes(':');
+
 export function Limits() {
-  const limits = useQuery('limits', loadLimits, REFRESH.seldom);
-  const table = (all: Limit[]) => {
-    // A name of which only the keys have bounds would be noise beside them.
-    const shown = all.filter(
-      (limit) => !limit.defined || limit.max_running || limit.max_open || limit.per || limit.limit.includes(':'),
-    );
-    if (!shown.length)
-      return (
-        <Empty>
-          No limits. To allow two concurrent runs, for example: <code>ff limit set openai --running 2</code>
-        </Empty>
-      );
-    const rows = shown.sort((a, b) => Number(b.waits) - Number(a.waits));
-    return <Table label="Limits" rows={rows} columns={limitColumns(all)} rowKey={(limit) => limit.limit} />;
-  };
+  const [only, contains] = ['only', 'limit'].map((name) => route.value.query.get(name) ?? undefined);
+  const load = (cursor: string | undefined, abort: AbortSignal) => loadLimits({ only, contains }, cursor, abort);
+  const query = usePages('limits', load, REFRESH.seldom, `${only} ${contains}`);
+  const isPartial = Boolean(only || contains || query.isLaterPage || query.data?.next);
+  const tools = isPartial && (
+    <>
+      <FilterForm fields={{ limit: 'Limit or tenant' }} cursor="limits" />
+      <ViewTabs views={{ waiting: 'Holding runs', defined: 'Defined' }} cursor="limits" />
+    </>
+  );
   return (
-    <Card title="Limits">
-      <Loaded query={limits}>{table}</Loaded>
+    <Card title="Limits" tools={tools}>
+      <Loaded query={query}>
+        {({ limits, patterns, next }) => {
+          const rows = limits.filter(isWorthListing).sort((a, b) => Number(b.waits) - Number(a.waits));
+          if (rows.length)
+            return (
+              <Table label="Limits" rows={rows} columns={limitColumns(patterns)} rowKey={(limit) => limit.limit} />
+            );
+          if (isPartial) return <NoMatches items="limits" next={next} />;
+          return (
+            <Empty>
+              No limits. To allow two concurrent runs, for example: <code>ff limit set openai --running 2</code>
+            </Empty>
+          );
+        }}
+      </Loaded>
+      {query.data?.hasMoreWaiting && (
+        <Note>More limits may be holding runs. Select “Holding runs” to list them all.</Note>
+      )}
+      {query.pager}
     </Card>
   );
 }

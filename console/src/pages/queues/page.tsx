@@ -3,6 +3,7 @@ import { call } from '../../api/http';
 import { overview, REFRESH } from '../../api/live';
 import { setQueueState } from '../../api/runs';
 import { isUnlimited } from '../../api/session';
+import type { QueueState } from '../../api/types';
 import { duration } from '../../lib/format';
 import { runsLink } from '../../lib/route';
 import { statusLabel, type Status } from '../../lib/status';
@@ -11,7 +12,7 @@ import { BACKLOG, isLowerBound } from '../../ui/backlog';
 import { Card, Empty, Loaded, Note, Page } from '../../ui/layout';
 import { usePages } from '../../ui/paging';
 import { StatusBadge } from '../../ui/status';
-import { CountLink, Table, type Column } from '../../ui/table';
+import { CountLink, ROWS_PER_CLICK, Table, type Column } from '../../ui/table';
 import { None } from '../../ui/time';
 import { Budgets, Quotas } from './budgets';
 import { Limits } from './limits';
@@ -21,7 +22,7 @@ const PAGE_SIZE = 1000;
 
 interface Queue {
   lane_id: string;
-  state: string;
+  state: QueueState;
 }
 
 const countOf = (queue: string, statuses: Status[]) => {
@@ -53,12 +54,12 @@ function BacklogCell({ lane_id: queue }: Queue) {
   );
 }
 
-const DrainDialog = ({ queue }: { queue: string }) => (
+const DrainDialog = ({ lane_id: queue, state }: Queue) => (
   <Dialog
     title={`Drain queue ${queue}?`}
     confirm="Drain queue"
     danger
-    onSubmit={async () => (await setQueueState(queue, 'draining'), `Queue ${queue} is draining`)}
+    onSubmit={async () => (await setQueueState(queue, state, 'draining'), `Queue ${queue} is draining`)}
   >
     <p>
       New submissions to this queue will fail until you resume it, and its scheduled runs will be skipped. Workers
@@ -75,13 +76,13 @@ function QueueButtons({ lane_id: queue, state }: Queue) {
       <ActionButton
         scope="operate"
         subject={queue}
-        action={() => setQueueState(queue, isActive ? 'paused' : 'active')}
+        action={() => setQueueState(queue, state, isActive ? 'paused' : 'active')}
         done={isActive ? `Paused queue ${queue}. Its runs wait until you resume it.` : `Resumed queue ${queue}`}
       >
         {isActive ? 'Pause' : 'Resume'}
       </ActionButton>
       {state !== 'draining' && (
-        <DialogButton scope="operate" subject={queue} dialog={<DrainDialog queue={queue} />}>
+        <DialogButton scope="operate" subject={queue} dialog={<DrainDialog lane_id={queue} state={state} />}>
           Drain…
         </DialogButton>
       )}
@@ -143,6 +144,9 @@ function queueColumns(): Column<Queue>[] {
 
 async function loadQueues(cursor: string | undefined, abort: AbortSignal) {
   const page = await call<{ lanes: Queue[]; next_cursor?: string }>('list_lanes', { limit: PAGE_SIZE, cursor }, abort);
+  const isIdle = ({ lane_id, state }: Queue) => Number(state === 'active' && !countOf(lane_id, BACKLOG));
+  // A short list keeps its order, so that its buttons don't move.
+  if (page.lanes.length > ROWS_PER_CLICK) page.lanes.sort((a, b) => isIdle(a) - isIdle(b));
   return { lanes: page.lanes, next: page.next_cursor };
 }
 

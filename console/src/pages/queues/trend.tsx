@@ -35,6 +35,8 @@ export function TimeToDrain({ trend }: { trend?: Trend }) {
     draining: [`About ${duration(Math.ceil(ms / unit) * unit)}`, `−${rate}`],
     growing: ['Growing', `+${rate}`],
     steady: ['Not shrinking'],
+    stalled: ['Stalled', 'no runs are starting'],
+    throttled: ['Held by a limit'],
     paused: ['Paused'],
     unknown: [more ? 'Unknown' : 'Measuring…'],
   }[direction];

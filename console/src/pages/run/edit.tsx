@@ -3,18 +3,17 @@ import { editRun } from '../../api/runs';
 import type { RunDetails } from '../../api/types';
 import { serverNow } from '../../lib/clock';
 import { labelEncrypted } from '../../lib/encrypted';
-import { HOUR, runName } from '../../lib/format';
+import { HOUR, runName, toLocalField } from '../../lib/format';
 import { indentJson, isJson, joinFields } from '../../lib/json';
 import { isFinished } from '../../lib/status';
 import { ActionButton, Dialog, DialogButton, Field } from '../../ui/actions';
 import { handledRun } from './after-failure';
 import type { RunData } from './data';
 
-const hasNotStarted = (run: RunDetails) => !isFinished(run.status) && !run.started_at;
+/** A larger input would take too much of the request. */
+const MAX_INPUT_COMPARED = 1_000_000;
 
-function toLocalField(at: number): string {
-  return new Date(at - new Date(at).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
-}
+const hasNotStarted = (run: RunDetails) => !isFinished(run.status) && !run.started_at;
 
 function StartTimeDialog({ run }: { run: RunDetails }) {
   const save = async (field: (name: string) => string) => {
@@ -57,8 +56,15 @@ function EditInputDialog({ data: { run, input } }: { data: RunData }) {
   const save = async (field: (name: string) => string) => {
     const text = field('input').replaceAll('\r\n', '\n');
     if (input.isJson && !isJson(text)) throw new Error('The input is not valid JSON. Check its quotes and commas.');
-    const types: [string, string] = ['input_types', input.types ?? 'null'];
-    await editRun(run.id, input.isJson ? joinFields([['input', text], types]) : { text });
+    const fields: [string, string][] = input.isJson
+      ? [
+          ['input', text],
+          ['input_types', input.types ?? 'null'],
+        ]
+      : [['text', JSON.stringify(text)]];
+    const shown = input.text ?? '';
+    if (shown.length <= MAX_INPUT_COMPARED) fields.push(['previous_input', JSON.stringify(shown)]);
+    await editRun(run.id, joinFields(fields));
     return isFinished(run.status) ? 'Input changed. Retry the run to use it.' : 'Input changed';
   };
   return (

@@ -7,7 +7,7 @@ import { ActionButton, DialogButton } from '../../ui/actions';
 import { CopyButton } from '../../ui/copy';
 import { Alert, Loaded, Page } from '../../ui/layout';
 import { StatusBadge } from '../../ui/status';
-import { BulkDialog } from '../runs/bulk';
+import { BULK_ACTIONS, BulkDialog } from '../runs/bulk';
 import { StartRunDialog } from '../tasks/start';
 import { useRun, type RunData } from './data';
 import { EditInputButton } from './edit';
@@ -58,7 +58,7 @@ function Actions({ data }: { data: RunData }) {
               Send signal…
             </DialogButton>
           )}
-          {['queued', 'throttled', 'paused', 'scheduled'].includes(run.status) && !run.paused && (
+          {BULK_ACTIONS.priority.statuses.includes(run.status) && !run.paused && (
             <DialogButton scope="submit" dialog={<BulkDialog action="priority" target={target} />}>
               Change priority…
             </DialogButton>

@@ -169,22 +169,23 @@ const flagsOf = ({ from_step, from_key, fresh, force, failed_steps }: RetryOptio
 ];
 
 export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
-  // The action stays the one that the user chose, even if the run completes while the dialog is open.
-  const [rerun] = useState(run.status === 'completed');
+  const rerun = run.status === 'completed';
   const verb = rerun ? 'Rerun' : 'Retry';
   const [mode, setMode] = useState<'fresh' | 'failed_steps'>();
   const fresh = mode === 'fresh';
   const [force, setForce] = useState<true>();
-  const chosen: RetryOptions = mode
-    ? { [mode]: true, force, rerun }
-    : { from_step: from?.name, from_key: from?.key, force, rerun };
+  const common = { force, rerun, finished_at: run.finished_at };
+  const chosen: RetryOptions = {
+    ...common,
+    ...(mode ? { [mode]: true } : { from_step: from?.name, from_key: from?.key }),
+  };
   const preview = useQuery(`${mode} ${force}`, (abort) => previewRetry(run.id, chosen, abort), REFRESH.onAction);
   const plan = preview.data;
   // The server chooses a step if the run continued after a failure, and a fresh start after cleanup.
-  const suggested = { from_step: plan?.from_step, from_key: plan?.from_key, fresh: plan?.fresh, force, rerun };
+  const suggested = { from_step: plan?.from_step, from_key: plan?.from_key, fresh: plan?.fresh, ...common };
   const options = (plan?.from_step || plan?.fresh) && !fresh ? suggested : chosen;
   const isRejected = plan?.outcome === 'reject' && plan.reason !== 'needs_option';
-  const needsForce = isRejected && plan.reason !== 'completed';
+  const needsForce = isRejected && plan.reason !== 'completed' && plan.reason !== 'retried';
   const fromName = options.from_step && stepName({ name: options.from_step, key: options.from_key });
   const parent = !handledRun(run) && run.ancestors?.at(-1);
   return (
@@ -198,7 +199,7 @@ export function RetryDialog({ run, from }: { run: RunDetails; from?: Step }) {
           repeatsCompletedWork(plan) ||
           plan.runs.some((run) => run.repeated_steps?.some(mayRepeatEffect)))
       }
-      onSubmit={async () => (await retryRun(run.id, options), `${verb} requested`)}
+      onSubmit={async (_, request_id) => (await retryRun(run.id, { ...options, request_id }), `${verb} requested`)}
     >
       {isRejected && <p class="warning">{capitalize(plan.message ?? '')}</p>}
       {plan?.alternative_step ? (

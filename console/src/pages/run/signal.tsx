@@ -3,9 +3,10 @@ import { useState } from 'preact/hooks';
 import { call, encodeBase64 } from '../../api/http';
 import { may, storeUserName } from '../../api/session';
 import type { Execution } from '../../api/types';
-import { Dialog, Field } from '../../ui/actions';
+import { count } from '../../lib/format';
+import { isJson } from '../../lib/json';
+import { Dialog, Field, type Submit } from '../../ui/actions';
 import { NameField } from '../../ui/name-field';
-import { describeDelivery, type Delivery } from '../approve';
 import type { RunData } from './data';
 import { takesRequest } from './waits';
 
@@ -14,7 +15,14 @@ const NAMES_LISTED = 5;
 /** A signal to a waitpoint needs the waitpoint's token, which only `admin` can read. */
 export const maySignal = (execution: Execution) => !execution.current_waitpoint_id || may('admin');
 
-async function signalWaitpoint(execution: Execution, name: string, payload: string | undefined, sender: string) {
+interface Signal {
+  name: string;
+  payload: string | undefined;
+  sender: string;
+  idempotency_key: string;
+}
+
+async function signalWaitpoint(execution: Execution, { name, payload, sender, idempotency_key }: Signal) {
   const { execution_id } = execution;
   type Waitpoint = { waitpoint_id: string; required_signal_names: string[] };
   const { entries } = await call<{ entries: Waitpoint[] }>('list_pending_waitpoints', { execution_id });
@@ -23,7 +31,7 @@ async function signalWaitpoint(execution: Execution, name: string, payload: stri
   const partition = execution_id.slice(0, execution_id.indexOf('}') + 1);
   const found = await call<{ token?: string } | null>('read_waitpoint_token', { partition, waitpoint_id });
   if (!found?.token) throw new Error('The run is no longer waiting for this signal.');
-  const delivery = await call<Delivery>('deliver_signal', {
+  const { Accepted } = await call<{ Accepted?: { effect: string } }>('deliver_signal', {
     execution_id,
     waitpoint_id,
     waitpoint_token: found.token,
@@ -31,8 +39,10 @@ async function signalWaitpoint(execution: Execution, name: string, payload: stri
     payload,
     source_type: 'operator',
     source_identity: sender,
+    idempotency_key,
   });
-  return describeDelivery('Signal sent', delivery);
+  if (!Accepted || Accepted.effect === 'resume_condition_satisfied') return 'Signal sent';
+  return `Signal sent. The run is waiting for ${Accepted.effect.startsWith('appended') ? 'more responses' : 'a different signal'}.`;
 }
 
 /** A wait for several messages has a label such as `add | remove | request total`. */
@@ -40,24 +50,23 @@ function signalNames({ signal = '' }: { signal?: string }): string[] {
   return signal.split(' | ').filter((name) => !name.startsWith('request '));
 }
 
-export function SignalDialog({ data: { execution, steps } }: { data: RunData }) {
+export function SignalDialog({ data: { execution, steps, hasMoreSteps } }: { data: RunData }) {
   const waits = steps.filter((step) => step.status === 'waiting' && step.signal && !takesRequest(step));
   const awaited = [...new Set(waits.flatMap(signalNames))];
   const [name, setName] = useState(waits.filter((step) => !step.question).flatMap(signalNames)[0] ?? '');
-  const isEarly = name !== '' && !execution.current_waitpoint_id && !awaited.includes(name);
-  const send = async (field: (name: string) => string) => {
-    const payload = field('payload') ? encodeBase64(field('payload')) : undefined;
-    const sender = field('by').trim() || 'console';
-    storeUserName(field('by').trim());
-    if (execution.current_waitpoint_id) return signalWaitpoint(execution, name, payload, sender);
-    const outcome = await call('send_signal', {
-      execution_id: execution.execution_id,
-      name,
-      payload,
-      sender,
-    });
-    return outcome === 'Resumed' ? 'Signal sent' : `No step is waiting for “${name}”, so the signal was only stored.`;
+  const isEarly = name !== '' && !execution.current_waitpoint_id && !hasMoreSteps && !awaited.includes(name);
+  const send: Submit = async (field, idempotency_key) => {
+    const text = field('payload');
+    if (text && !field('plain') && !isJson(text))
+      throw new Error('The payload is not valid JSON. Check its quotes and commas, or send it as plain text.');
+    const by = field('by').trim();
+    storeUserName(by);
+    const signal = { name, payload: encodeBase64(text) || undefined, sender: by || 'console', idempotency_key };
+    if (execution.current_waitpoint_id) return signalWaitpoint(execution, signal);
+    const outcome = await call('send_signal', { execution_id: execution.execution_id, ...signal });
+    return outcome === 'Accepted' ? `No step is waiting for “${name}”, so the signal was only stored.` : 'Signal sent';
   };
+  const others = awaited.length > NAMES_LISTED ? ` and ${count(awaited.length - NAMES_LISTED)} more` : '';
   return (
     <Dialog title="Send a signal" confirm={isEarly ? 'Store for later' : 'Send'} onSubmit={send}>
       <Field label="Signal name">
@@ -66,12 +75,16 @@ export function SignalDialog({ data: { execution, steps } }: { data: RunData }) 
       {isEarly && (
         <p class="warning">
           No step is waiting for “{name}”, so the signal has no effect until one does.
-          {awaited.length > 0 && ` The run is waiting for: ${awaited.slice(0, NAMES_LISTED).join(', ')}.`}
+          {awaited.length > 0 && ` The run is waiting for: ${awaited.slice(0, NAMES_LISTED).join(', ')}${others}.`}
         </p>
       )}
-      <Field label="Payload" hint="JSON or text">
+      <Field label="Payload" hint="optional, JSON">
         <textarea name="payload" rows={4} />
       </Field>
+      <label class="checkbox">
+        <input type="checkbox" name="plain" />
+        Send as plain text
+      </label>
       <NameField hint="optional" />
     </Dialog>
   );

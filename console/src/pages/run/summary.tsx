@@ -1,6 +1,6 @@
 // The top of the run page: one sentence about the run's status, the way forward, and the run's details.
 import { call } from '../../api/http';
-import { REFRESH, useQuery } from '../../api/live';
+import { limitLabel, REFRESH, useQuery } from '../../api/live';
 import { unpauseRun } from '../../api/runs';
 import { isUnlimited } from '../../api/session';
 import type { RunDetails, Step } from '../../api/types';
@@ -111,7 +111,8 @@ function Sentence({ data }: { data: RunData }) {
   if (displayStatus(run) === 'awaiting_dependencies') return <>Waiting for earlier steps of its flow</>;
   if (run.status === 'awaiting_children' && children.length && !data.hasMoreSteps)
     return <>Waiting for child runs: {summarizeCounts(countByStatus(children))}</>;
-  return <>{capitalize(rewordSentence(reasonLine(run.why ?? run.reason ?? run.status)))}</>;
+  const why = capitalize(rewordSentence(reasonLine(run.why ?? run.reason ?? run.status)));
+  return <>{run.throttled_by ? why.replace(run.throttled_by, limitLabel) : why}</>;
 }
 
 function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
@@ -131,7 +132,9 @@ function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
     );
   if (approval) return <ApprovalButtons approval={{ run, step: approval, question: approval.question, approvers }} />;
   if (awaitsFlowApproval(execution))
-    return <ApprovalButtons approval={{ run, execution, question: flowQuestion(input) }} />;
+    return (
+      <ApprovalButtons approval={{ run, waitpoint: execution.current_waitpoint_id, question: flowQuestion(input) }} />
+    );
   if (failedChild) return button(runLink(failedChild), 'View failed child');
   if (run.throttled_by)
     return (
@@ -182,7 +185,7 @@ export function Summary({ data }: { data: RunData }) {
     ['Time', <TimeSpent data={data} />],
     ['Attempt', run.attempt > 0 && attemptLabel({ ...run, step: undefined })],
     ['Priority', run.priority],
-    ['Limits', run.limits?.join(', ')],
+    ['Limits', run.limits?.map(limitLabel).join(', ')],
     ['Approvers', approversOf(run.approvals?.[0], data.steps)?.join(', ')],
     [
       'Progress',

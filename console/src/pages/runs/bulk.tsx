@@ -15,9 +15,9 @@ import {
 import type { Scope } from '../../api/session';
 import type { RetryPlan, Run } from '../../api/types';
 import { filterToFlags, filterToParameters, type Filter } from '../../lib/filter';
-import { count, errorLine, plural, runName } from '../../lib/format';
+import { asSentence, count, errorLine, plural, runName } from '../../lib/format';
 import { DISMISSALS, displayStatus, summarizeCounts, UNFINISHED, UNSUCCESSFUL, type Status } from '../../lib/status';
-import { Dialog, Field, parseWholeNumber } from '../../ui/actions';
+import { Dialog, Field, parseWholeNumber, type Outcome } from '../../ui/actions';
 import { Command } from '../../ui/copy';
 import { Alert } from '../../ui/layout';
 import { StatusIcon } from '../../ui/status';
@@ -32,6 +32,8 @@ const RUNS_LISTED = 6;
 const IDS_IN_COMMAND = 5;
 export const MAX_PRIORITY = 9000;
 
+type Change = (run: Run) => Promise<unknown>;
+
 interface BulkAction {
   button: string;
   verb: string;
@@ -40,8 +42,8 @@ interface BulkAction {
   /** The action skips runs with any other status. */
   statuses: readonly Status[];
   command?: string[];
-  /** Validates the dialog's fields, and returns the function that changes one run. */
-  prepare: (field: (name: string) => string) => (id: string, run: Run) => Promise<unknown>;
+  /** Validates the dialog's fields. `status` lists the statuses by which the runs were selected. */
+  prepare: (field: (name: string) => string, status?: string) => Change;
   /** Set if the action is a retry or a rerun, whose plans the dialog shows. */
   retryOptions?: RetryOptions;
   takesReason?: boolean;
@@ -55,7 +57,10 @@ function retryWith(options: RetryOptions): Pick<BulkAction, 'scope' | 'command' 
   return {
     scope: 'operate',
     command: [options.rerun ? 'rerun' : 'retry'],
-    prepare: () => (id, run) => retryRun(id, { ...retryOptions, finished_at: run.finished_at }),
+    prepare:
+      () =>
+      ({ id, finished_at }) =>
+        retryRun(id, { ...retryOptions, finished_at }),
     retryOptions,
   };
 }
@@ -96,7 +101,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'operate',
     statuses: ['retrying'],
     command: ['retry', '--now'],
-    prepare: () => retryNow,
+    prepare: () => (run) => retryNow(run.id),
   },
   dismiss: {
     button: 'Dismiss…',
@@ -105,7 +110,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'submit',
     statuses: UNSUCCESSFUL,
     command: ['dismiss'],
-    prepare: (field) => (id) => dismissRun(id, field('reason')),
+    prepare: (field) => (run) => dismissRun(run, field('reason')),
     takesReason: true,
     note: 'A dismissed run keeps its status, but incidents and bulk retries leave it out.',
   },
@@ -116,7 +121,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'operate',
     statuses: UNFINISHED,
     command: ['pause'],
-    prepare: (field) => (id) => pauseRun(id, field('reason')),
+    prepare: (field) => (run) => pauseRun(run.id, field('reason')),
     takesReason: true,
     note: 'Running steps finish first. Timers, deadlines and started child runs continue.',
   },
@@ -127,7 +132,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'operate',
     statuses: ['paused'],
     command: ['unpause'],
-    prepare: () => unpauseRun,
+    prepare: () => (run) => unpauseRun(run.id),
     note: 'This does not resume a paused task or queue.',
   },
   priority: {
@@ -135,10 +140,10 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     verb: 'Change the priority of',
     done: 'Changed the priority of',
     scope: 'submit',
-    statuses: UNFINISHED.filter((status) => status !== 'running'),
+    statuses: ['queued', 'throttled', 'paused'],
     prepare: (field) => {
-      const priority = parseWholeNumber(field('priority'), 'priority', MAX_PRIORITY);
-      return (id) => changePriority(id, priority);
+      const priority = parseWholeNumber(field('priority'), 'priority', 0, MAX_PRIORITY);
+      return (run) => changePriority(run.id, priority);
     },
   },
   cancel: {
@@ -148,12 +153,14 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'submit',
     statuses: UNFINISHED,
     command: ['cancel'],
-    prepare: (field) => (id) => cancelRun(id, field('reason')),
+    prepare: (field, status) => (run) => cancelRun(run.id, field('reason'), status),
     takesReason: true,
   },
 };
 
-type Target = { filter: Filter; runs?: undefined } | { runs: Run[]; filter?: undefined };
+/** `status` is the filter of the list in which the runs were selected. */
+type Target =
+  { filter: Filter; runs?: undefined; status?: undefined } | { runs: Run[]; status?: string; filter?: undefined };
 
 interface Batch {
   runs: Run[];
@@ -260,48 +267,70 @@ function countEach(words: string[], counts: Record<string, number> = {}): Record
 const describeSkips = (reasons: Record<string, number>) =>
   Object.entries(reasons).map(([reason, n]) => `${plural(n, 'run')}: ${reason}.`);
 
-/** Returns the summary. An abort stops it after the current requests. */
+interface Tally {
+  changed: number;
+  skips: Record<string, number>;
+  /** The number of runs for which the server rejected the action, and the first such error. */
+  rejected: number;
+  rejection?: Error;
+  /** The runs of the last batch that got another error, such as a lost connection, and the error that ended the action. */
+  unconfirmed: Run[];
+  outage?: Error;
+}
+
+/** An abort stops it after the current requests. */
 async function changeRuns(
   batches: AsyncIterable<Batch>,
-  change: (id: string, run: Run) => Promise<unknown>,
-  action: BulkAction,
+  change: Change,
   abort: AbortSignal,
   onProgress: (processed: number) => void,
-): Promise<string> {
-  const skips: Record<string, number> = {};
-  let [changed, failed, skipped, reportedAt] = [0, 0, 0, 0];
-  let firstFailure: Error | undefined;
+): Promise<Tally> {
+  const tally: Tally = { changed: 0, skips: {}, rejected: 0, unconfirmed: [] };
+  let [processed, reportedAt] = [0, 0];
+  const changeOne = async (run: Run) => {
+    try {
+      await change(run);
+      tally.changed++;
+    } catch (error) {
+      if (REJECTIONS.includes((error as ApiError).status)) {
+        tally.rejected++;
+        tally.rejection ??= error as Error;
+      } else {
+        tally.unconfirmed.push(run);
+        tally.outage ??= error as Error;
+      }
+    }
+    processed++;
+    if (performance.now() - reportedAt < PROGRESS_INTERVAL_MS) return;
+    reportedAt = performance.now();
+    onProgress(processed);
+  };
   try {
     for await (const batch of batches) {
-      const changedBefore = changed;
-      let outage: Error | undefined;
-      countEach(batch.skipped ?? [], skips);
-      skipped += (batch.skipped?.length ?? 0) + (batch.resumedByParent ?? 0);
-      await forEachConcurrently(batch.runs, abort, async (run) => {
-        try {
-          await change(run.id, run);
-          changed++;
-        } catch (error) {
-          failed++;
-          firstFailure ??= error as Error;
-          if (!REJECTIONS.includes((error as ApiError).status)) outage = error as Error;
-        }
-        if (performance.now() - reportedAt < PROGRESS_INTERVAL_MS) return;
-        reportedAt = performance.now();
-        onProgress(changed + failed + skipped);
-      });
-      if (outage && changed === changedBefore) throw outage;
+      countEach(batch.skipped ?? [], tally.skips);
+      processed += (batch.skipped?.length ?? 0) + (batch.resumedByParent ?? 0);
+      await forEachConcurrently(batch.runs, abort, changeOne);
+      if (tally.outage) break;
     }
   } catch (error) {
-    const done = changed ? `${action.done} ${plural(changed, 'run')}, and then stopped: ` : '';
-    if (!abort.aborted) throw new Error(`${done}${(error as Error).message}`, { cause: error });
+    if (!abort.aborted) tally.outage = error as Error;
   }
-  if (firstFailure && !changed) throw firstFailure;
-  return [
-    `${action.done} ${plural(changed, 'run')}${abort.aborted ? ', and then stopped' : ''}.`,
+  return tally;
+}
+
+const describeTally = ({ changed, skips, rejected, rejection }: Tally, action: BulkAction, wasStopped: boolean) =>
+  [
+    `${action.done} ${plural(changed, 'run')}${wasStopped ? ', and then stopped' : ''}.`,
     ...describeSkips(skips).map((text) => `Skipped ${text}`),
-    ...(firstFailure ? [`${plural(failed, 'run')} could not be changed: ${firstFailure.message}`] : []),
+    ...(rejection ? [`${plural(rejected, 'run')} could not be changed: ${asSentence(rejection.message)}`] : []),
   ].join(' ');
+
+/** The part of the batch for which the action can be repeated. */
+function remainderOf(batch: Batch, { unconfirmed }: Tally): Batch {
+  if (batch.large || !unconfirmed.length) return batch;
+  const ids = new Set(unconfirmed.map(({ id }) => id));
+  const remains = (_: unknown, i: number) => ids.has(batch.runs[i].id);
+  return { runs: batch.runs.filter(remains), plans: batch.plans?.filter(remains) };
 }
 
 function commandFor(action: BulkAction, target: Target, { runs, large }: Batch): string[] | null {
@@ -387,15 +416,27 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
       .then(setBatch, (failure: Error) => setError(failure.message));
   }, []);
 
-  async function apply(field: (name: string) => string): Promise<string> {
-    const change = action.prepare(field);
-    const batches = readBatches(batch!, target, action, abort.signal);
+  async function apply(field: (name: string) => string): Promise<Outcome> {
+    const change = action.prepare(field, target.filter?.status ?? target.status);
     setProgress(0);
-    const summary = await changeRuns(batches, change, action, abort.signal, setProgress).finally(() =>
-      setProgress(undefined),
+    const tally = await changeRuns(
+      readBatches(batch!, target, action, abort.signal),
+      change,
+      abort.signal,
+      setProgress,
     );
+    setProgress(undefined);
+    const summary = describeTally(tally, action, abort.signal.aborted);
+    if (tally.outage) {
+      setBatch(remainderOf(batch!, tally));
+      throw new Error(
+        `${summary} ${asSentence(tally.outage.message)} It is safe to repeat the action for the remaining runs.`,
+      );
+    }
+    if (tally.rejection && !tally.changed) throw tally.rejection;
     props.onDone?.();
-    return summary;
+    const isComplete = !abort.signal.aborted && !tally.rejection && !Object.keys(tally.skips).length;
+    return isComplete ? summary : { warning: summary };
   }
 
   const subject = batch?.large ? 'all matching runs' : batch ? plural(batch.runs.length, 'run') : 'runs';

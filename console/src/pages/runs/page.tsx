@@ -18,8 +18,7 @@ import { link, navigate, route, runsLink } from '../../lib/route';
 import { STATUSES, statusLabel, total, type Status } from '../../lib/status';
 import { DialogButton } from '../../ui/actions';
 import { Empty, Loaded, Note, Page, Pager, Tabs } from '../../ui/layout';
-import { formatTime } from '../../ui/time';
-import { findBacklogStart } from './behind-backlog';
+import { NoMatches } from '../../ui/paging';
 import { BULK_ACTIONS, BulkDialog, type BulkActionName } from './bulk';
 import { CreatedMenu, OrderMenu } from './controls';
 import { formatSort, listSortedRuns, parseSort, type SortedPage } from './sort';
@@ -96,7 +95,13 @@ function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filt
               <DialogButton
                 key={name}
                 scope={BULK_ACTIONS[name].scope}
-                dialog={<BulkDialog action={name} target={allMatching ? { filter } : { runs }} onDone={clear} />}
+                dialog={
+                  <BulkDialog
+                    action={name}
+                    target={allMatching ? { filter } : { runs, status: filter.status }}
+                    onDone={clear}
+                  />
+                }
               >
                 {BULK_ACTIONS[name].button}
               </DialogButton>
@@ -118,9 +123,26 @@ function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filt
   );
 }
 
-function emptyMessage(filter: Filter, page: RunPage): string {
-  if (page.next) return 'No matches so far. Go to the next page to keep searching.';
-  return filterToText(filter) ? 'No matching runs.' : 'No runs yet.';
+const SEARCHED = {
+  keys: 'Only exact keys and the starts of IDs were searched.',
+  tags: (
+    <>
+      Keys, IDs, tasks, queues, tags and errors were searched, but not inputs and results. To search those too, start
+      the server with <code>FF_SEARCH=payloads</code>.
+    </>
+  ),
+  payloads: 'Keys, IDs, tasks, queues, tags, errors, inputs and results were searched.',
+};
+
+function NoRuns({ filter, page }: { filter: Filter; page: SortedPage }) {
+  if (page.sortedOnly !== undefined) return null;
+  if (page.next || !page.searched)
+    return page.next || filterToText(filter) ? (
+      <NoMatches items="runs" next={page.next} />
+    ) : (
+      <Empty>No runs yet.</Empty>
+    );
+  return <Empty>No matching runs. {SEARCHED[page.searched]}</Empty>;
 }
 
 export function RunsPage() {
@@ -129,13 +151,11 @@ export function RunsPage() {
   const after = query.get('after') ?? '';
   const list = useQuery(
     `${query}`,
-    async (abort): Promise<SortedPage & { backlogStart?: number }> => {
+    async (abort): Promise<SortedPage> => {
       checkQuery(query);
       const parameters = filterToParameters(filter);
       if (filter.sort) return listSortedRuns(parameters, filter.sort, PAGE_SIZE, abort, after);
-      const backlogStart = after ? undefined : await findBacklogStart(parameters, abort);
-      if (backlogStart) parameters.set('created_to', `${backlogStart + 1}`);
-      return { ...(await listRuns(parameters, PAGE_SIZE, abort, after)), backlogStart };
+      return listRuns(parameters, PAGE_SIZE, abort, after);
     },
     after ? REFRESH.onAction : filter.sort ? REFRESH.seldom : REFRESH.often,
   );
@@ -176,27 +196,18 @@ export function RunsPage() {
         <Loaded query={list}>
           {(page) => (
             <>
-              {page.backlogStart && (
-                <Note>
-                  The newest runs are all queued, so this list starts at the oldest queued run (
-                  {formatTime(page.backlogStart, 'dayAndSecond')}).{' '}
-                  <a href={runsLink({ ...filter, order: 'newest' })}>Search the newer runs too</a>
-                </Note>
-              )}
-              {page.sortedOnly ? (
+              {page.sortedOnly !== undefined && (
                 <Note>
                   Only the newest {count(page.sortedOnly)} matching runs are sorted. Add a filter to sort others.
                 </Note>
-              ) : null}
-              {filter.q && counts.data?.more?.length ? (
-                <Note>
-                  Too many runs match these words, so only the newest are listed. Add words to find older runs.
-                </Note>
+              )}
+              {page.search_behind_ms ? (
+                <Note>The search index is catching up, so recent runs may be missing.</Note>
               ) : null}
               {page.runs.length ? (
                 <SelectableRuns key={`${query}`} page={page} filter={filter} counted={counts.data} />
               ) : (
-                <Empty>{emptyMessage(filter, page)}</Empty>
+                <NoRuns filter={filter} page={page} />
               )}
               <Pager first={after && runsLink(filter)} next={page.next && runsLink({ ...filter, after: page.next })} />
             </>

@@ -45,16 +45,16 @@ export async function listSortedRuns(
   if (!sort) throw new Error(`Unknown sort “${sortText}”. Use one of: ${Object.keys(RUN_SORTS).join(', ')}.`);
   if (!/^\d*$/.test(after)) throw new Error(`Invalid value “${after}” for after. Enter a number of runs to skip.`);
   const runs: Run[] = [];
-  let next: string | undefined = '';
-  for (let requests = 0; next !== undefined && runs.length < MAX_SORTED && requests < MAX_REQUESTS; requests++) {
-    const page: RunPage = await listRuns(parameters, MAX_SORTED - runs.length, abort, next);
+  let page: RunPage = { runs, next: '' };
+  for (let requests = 0; page.next !== undefined && runs.length < MAX_SORTED && requests < MAX_REQUESTS; requests++) {
+    page = await listRuns(parameters, MAX_SORTED - runs.length, abort, page.next);
     runs.push(...page.runs);
-    next = page.next;
   }
   const end = Number(after) + pageSize;
   return {
+    ...page,
     runs: sortRows(runs, sort.sortBy, sort.sign).slice(Number(after), end),
     next: end < runs.length ? `${end}` : undefined,
-    sortedOnly: next ? runs.length : undefined,
+    sortedOnly: page.next ? runs.length : undefined,
   };
 }

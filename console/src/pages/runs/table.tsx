@@ -1,7 +1,7 @@
 // A list of runs, with the key first and children folded under their parent.
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import { useQuery } from '../../api/live';
+import { limitLabel, useQuery } from '../../api/live';
 import { countRuns, listRuns, type RunPage } from '../../api/runs';
 import type { Run, Step } from '../../api/types';
 import { errorLine, firstLine, reasonLine, runName, stepName, taskName } from '../../lib/format';
@@ -56,7 +56,7 @@ function RunSummary({ run }: { run: Run }) {
   if (status === 'failed' && error) return <>{errorLine(error)}</>;
   if (isFinished(status) && run.reason) return <>{reasonLine(run.reason)}</>;
   if (run.approvals?.length) return <>{firstLine(run.approvals[0].question)}</>;
-  if (run.throttled_by) return <>Held by limit {run.throttled_by}</>;
+  if (run.throttled_by) return <>Held by limit {limitLabel(run.throttled_by)}</>;
   if (displayStatus(run) === 'awaiting_dependencies') return <>Waiting for earlier steps of its flow</>;
   if (status === 'sleeping') return <Until text="Wakes" at={resumes_at} />;
   if (status === 'scheduled') return <Until text="Starts" at={resumes_at} />;

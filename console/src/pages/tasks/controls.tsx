@@ -6,19 +6,14 @@ import { ActionButton, DialogButton } from '../../ui/actions';
 import { StatusBadge } from '../../ui/status';
 import { StartRunDialog } from './start';
 
-export const workerCount = (task: Task) => task.deployments.reduce((sum, { workers }) => sum + workers, 0);
-
 /** `task` is undefined if no worker has registered the task. */
 export function TaskStatus({ name, task }: { name: string; task: Task | undefined }) {
   if (!task && isFlowTask(name)) return <StatusBadge status="queued" label="Built in" />;
   if (!task) return <StatusBadge status="queued" label="Not registered" />;
-  if (task.paused || task.queue_paused)
-    return <StatusBadge status="paused" label={task.paused ? 'Paused' : 'Queue paused'} />;
-  return workerCount(task) ? (
-    <StatusBadge status="ok" label="Active" />
-  ) : (
-    <StatusBadge status="warning" label="No worker" />
-  );
+  if (task.paused) return <StatusBadge status="paused" />;
+  if (task.queue_state !== 'paused' && !task.workers) return <StatusBadge status="warning" label="No worker" />;
+  if (task.queue_state !== 'active') return <StatusBadge status="paused" label={`Queue ${task.queue_state}`} />;
+  return <StatusBadge status="ok" label="Active" />;
 }
 
 export const TaskButtons = ({ name, task }: { name: string; task: Task | undefined }) => (

@@ -11,7 +11,7 @@ import { currentPeriod, failuresIn, finishedIn, percentile, PeriodTabs, useStats
 import { CountLink, Table, type Column } from '../../ui/table';
 import { None } from '../../ui/time';
 import { isLowerBound } from '../../ui/backlog';
-import { TaskButtons, TaskStatus, workerCount } from './controls';
+import { TaskButtons, TaskStatus } from './controls';
 
 /** Runs that could be running now, or will be once their backoff ends. */
 const BACKLOG: Status[] = ['queued', 'retrying', 'throttled', 'paused'];
@@ -104,7 +104,7 @@ const COLUMNS: Column<Row>[] = [
   },
   {
     name: 'Workers',
-    cell: ({ task }) => (task ? <CountLink value={workerCount(task)} href={link('workers')} /> : <None />),
+    cell: ({ task }) => (task ? <CountLink value={task.workers} href={link('workers')} /> : <None />),
     class: 'number',
   },
   { name: 'Actions', cell: (row) => <TaskButtons name={row.name} task={row.task} />, class: 'actions' },

@@ -40,14 +40,14 @@ export function SchemaField({ field }: { field: InputField }) {
   const { name, schema } = field;
   const options = optionsOf(schema);
   const isScalar = ['string', 'integer', 'number'].includes(schema.type ?? '');
-  const kind = options ? '' : isScalar ? (schema.format ?? schema.type) : 'JSON';
+  const kind = options ? '' : isScalar ? (schema.contentEncoding ?? schema.format ?? schema.type) : 'JSON';
   const hint = [kind, (!field.required || field.nullable) && 'optional', schema.description].filter(Boolean).join(', ');
   const control = { name: `input.${name}`, placeholder: EXAMPLES[schema.format ?? schema.type ?? ''] };
   return (
     <Field label={name} hint={hint}>
       {options ? (
         <select name={control.name}>
-          {(!field.required || field.nullable) && <option value="" label="–" />}
+          <option value="" label={field.required && !field.nullable ? 'Choose…' : '–'} />
           {options.map((option) => (
             <option value={JSON.stringify(option)}>
               {typeof option === 'string' ? option : JSON.stringify(option)}

@@ -1,5 +1,5 @@
 // Starts a run, either from a form built from the task's input schema or from the edited input of another run.
-import { useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { post } from '../../api/http';
 import { REFRESH, useQuery } from '../../api/live';
 import { findTask } from '../../api/runs';
@@ -8,7 +8,7 @@ import { labelEncrypted } from '../../lib/encrypted';
 import { runName } from '../../lib/format';
 import { isJson, joinFields } from '../../lib/json';
 import { navigate, runLink } from '../../lib/route';
-import { Dialog, Field } from '../../ui/actions';
+import { Dialog, Field, type Submit } from '../../ui/actions';
 import { Loaded } from '../../ui/layout';
 import { prettyPrint } from '../../ui/value';
 import type { Payload } from '../run/data';
@@ -34,28 +34,24 @@ function readEditor(text: string, asJson: boolean): [name: string, json: string]
 export function StartRunDialog({ task, original }: { task: string; original?: Original }) {
   const definition = useQuery(task, (abort) => findTask(task, abort), REFRESH.onAction);
   const [useEditor, setUseEditor] = useState(Boolean(original));
-  const lastRequest = useRef({ content: '', id: '' });
   const schemaFields = fieldsOf(definition.data?.input_schema);
   const fields = useEditor ? null : schemaFields;
   const asJson = original?.input.isJson ?? true;
   const initial = original?.input.text ?? '';
 
-  const submit = async (field: (name: string) => string) => {
+  const submit: Submit = async (field, request_id) => {
     const key = field('key').trim() || undefined;
-    const settings = { task, key, ...(original && settingsOf(original.run)) };
+    const settings = { task, key, request_id, check_input: true, ...(original && settingsOf(original.run)) };
     const bodyFields = [
       ...Object.entries(settings).flatMap<[string, string]>(([name, value]) =>
         value ? [[name, JSON.stringify(value)]] : [],
       ),
       ...(fields ? [['input', readFields(fields, field)] as [string, string]] : readEditor(field('input'), asJson)),
     ];
-    // Sending the same form again after a lost response must not start a second run.
-    const content = joinFields(bodyFields);
-    if (content !== lastRequest.current.content)
-      lastRequest.current = { content, id: crypto.getRandomValues(new Uint32Array(4)).join('-') };
-    const body = joinFields([...bodyFields, ['request_id', JSON.stringify(lastRequest.current.id)]]);
-    const { id, created } = await post<{ id: string; created: boolean }>('v1/runs', body);
-    if (!created && key) throw new Error(`A run of ${task} already has the key “${key}”. Enter another key, or none.`);
+    const { id, created } = await post<{ id: string; created: boolean }>('v1/runs', joinFields(bodyFields));
+    // A new run gets the request's ID, by which a repeated request recognizes its own run.
+    if (!created && key && !id.endsWith(request_id))
+      throw new Error(`A run of ${task} already has the key “${key}”. Enter another key, or none.`);
     navigate(runLink(id));
     return `Started a run of ${task}`;
   };

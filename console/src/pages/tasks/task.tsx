@@ -7,13 +7,13 @@ import { link, route, runsLink } from '../../lib/route';
 import { Card, Empty, Facts, Loaded, Page, type Fact } from '../../ui/layout';
 import { currentPeriod, DurationHistogram, PeriodTabs, StatTiles, ThroughputChart, useStats } from '../../ui/stats';
 import { FirstRuns } from '../runs/table';
-import { TaskButtons, TaskStatus, workerCount } from './controls';
+import { TaskButtons, TaskStatus } from './controls';
 
 const RECENT_RUNS = 10;
 
 const definitionOf = (task: Task): Fact[] => [
   ['Queue', <a href={link('queues')}>{task.queue}</a>],
-  ['Workers', <a href={link('workers')}>{plural(workerCount(task), 'worker')}</a>],
+  ['Workers', <a href={link('workers')}>{plural(task.workers, 'worker')}</a>],
   ['Live definitions', task.deployments.length > 1 && task.deployments.length],
   ['App', task.app],
   ['Retries', `${task.retries}`],
