@@ -143,8 +143,10 @@ def completed_runs(server: Server) -> None:
     for selector in ({"task": worker.name}, {"queue": worker.name}):
         assert ids(list_all(server, status="completed", **selector)) == completed
     next_millisecond(server)
-    completed.insert(0, server.submit(worker.name, priority=9))
-    apply(worker, worker.claim()["lease"], {"type": "finish"})
+    server.submit(worker.name, priority=9)
+    claimed = worker.claim()  # shards don't compare their priorities, so there it can be another run
+    apply(worker, claimed["lease"], {"type": "finish"})
+    completed.insert(0, claimed["run"])
     assert ids(list_all(server, status="completed"))[:61] == completed
     assert ids(list_all(server, status="completed", task=worker.name, order="oldest")) == completed[::-1]
 
