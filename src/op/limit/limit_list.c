@@ -19,7 +19,8 @@ enum {
   PAGE_MAX = 1000,
   EXAMINED_MAX = 10000,
   TEXT_MAX_BYTES = 256,
-  EMPTY_NODES_MAX = 4, /* each takes rounds of loading; with more, the limit counts as holding runs */
+  EMPTY_NODES_MAX =
+      4, /* each takes rounds of loading; with more, the limit counts as holding runs */
   RUNNING_EXPECTED = 64,
   RUNNING_EXAMINED_MAX = 1000 /* for labels */
 };

@@ -66,7 +66,8 @@ def incidents(server: Server, **fields: Any) -> list[dict[str, Any]]:
 
 
 def causes(server: Server, task: str) -> dict[str, int]:
-    return {i["error_type"]: i["count"] for i in incidents(server, task=task) if "error_type" in i and not i.get("more")}
+    exact = [incident for incident in incidents(server, task=task) if not incident.get("more")]
+    return {incident["error_type"]: incident["count"] for incident in exact if "error_type" in incident}
 
 
 def checks(server: Server) -> dict[str, str]:
@@ -124,13 +125,14 @@ def unfinished_runs(server: Server) -> None:
     server.submit("rare", queue="rare", delay="2h")
     next_millisecond(server)
     submit_all(server, [{"task": "remind", "queue": "remind", "delay": "2h"}] * 1001)
-    until(lambda: get(server, "counts", task="remind", status="scheduled") == {"counts": {"scheduled": 1001}, "more": []})
-    until(lambda: get(server, "counts", task=worker.name, status="running") == {"counts": {"running": 1001}, "more": []})
+    scheduled, running = {"task": "remind", "status": "scheduled"}, {"task": worker.name, "status": "running"}
+    until(lambda: get(server, "counts", **scheduled) == {"counts": {"scheduled": 1001}, "more": []})
+    until(lambda: get(server, "counts", **running) == {"counts": {"running": 1001}, "more": []})
     until(lambda: {"queue": "rare", "counts": {"scheduled": 1}} in get(server, "overview")["backlog"]["queues"])
     until(lambda: ["remind", "active", "0", "0", "0", "0", "0", "1001"] in rows(on_pipe(server, "queues")))
     until(lambda: ["remind", "0", "0", "-", "active", "1001 scheduled"] in rows(on_pipe(server, "top")))
     assert [worker.name, "1001"] in [row[:2] for row in rows(on_pipe(server, "top"))]
-    assert get(server, "counts", task="remind", status="scheduled", parent="none")["more"], "no shared count has this filter"
+    assert get(server, "counts", **scheduled, parent="none")["more"], "no shared count has this filter"
 
 
 def completed_runs(server: Server) -> None:
@@ -218,12 +220,14 @@ def lost_worker(server: Server) -> None:
 
 def flow_statuses(server: Server) -> None:
     flow = str(uuid4())
-    members = [{"name": f"m{n}", "lane_id": "etl", "execution_kind": "m", "tags": {"flow.step": f"m{n}"}} for n in range(202)]
+    steps = [f"m{n}" for n in range(202)]
+    members = [{"name": step, "lane_id": "etl", "execution_kind": "m", "tags": {"flow.step": step}} for step in steps]
     edges = [{"upstream": "m0", "downstream": "m1"}]
     names = {"flow_kind": "etl", "namespace": "etl", "creator_identity": "t"}
     server.operation("create_flow_graph", flow_id=flow, members=members, edges=edges, **names)
     server.operation("set_lane_state", lane_id="etl", state="paused")
-    assert collections.Counter(get(server, f"flows/{flow}/graph")["statuses"]) == {"paused": 201, "awaiting_children": 1}
+    statuses = get(server, f"flows/{flow}/graph")["statuses"]
+    assert collections.Counter(statuses) == {"paused": 201, "awaiting_children": 1}
     shown = on_pipe(server, "flow", "show", flow)
     assert sum("paused" in row for row in rows(shown)) == 201
     server.operation("set_lane_state", lane_id="etl", state="active")
