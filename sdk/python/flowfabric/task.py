@@ -489,9 +489,7 @@ class Task(BaseTask):
                 is ignored, with a warning.
             message: A short description of the current work.
         """
-        sent = threading.Event()
-        self._calls.progress(percent, message, sent.set)
-        self._wait_unless_replaying(sent)
+        self._calls.progress(percent, message, is_lasting=True)
 
     def log(self, *values: object) -> None:
         """Write a line to the run's log, which `ff tail` and the console show. Values are formatted as by `print`.
@@ -499,9 +497,7 @@ class Task(BaseTask):
         Outside a step, a line is not written again when the run resumes after a wait. Inside a step, it is written each
         time the step runs.
         """
-        sent = threading.Event()
-        self._calls.log(values, sent.set)
-        self._wait_unless_replaying(sent)
+        self._calls.log(values, is_lasting=True)
 
     def charge(self, unit: str, amount: int) -> int:
         """Add to the run's usage of a unit, such as tokens or cents, and return the total so far.
@@ -537,8 +533,3 @@ class Task(BaseTask):
             threads = Threads.of(self._calls.session, self._thread)
             threads.perform(pending.operation, pending.call, is_repeatable=pending.is_repeatable)
         return pending.outcome()
-
-    def _wait_unless_replaying(self, sent: threading.Event) -> None:
-        """A line that is written just before a crash should be there afterward. A replayed line is there already."""
-        if not self._calls.session.invocation.is_replaying():
-            sent.wait()

@@ -103,7 +103,15 @@ class Replay(Invocation):
         if operation in self._unordered:
             self._unordered.remove(operation)
 
-    def post(self, kind: str, fields: Fields, on_result: Callable[[Fields], None], value: str | None = None) -> None:
+    def post(
+        self,
+        kind: str,
+        fields: Fields,
+        on_result: Callable[[Fields], None],
+        value: str | None = None,
+        *,
+        is_lasting: bool = False,
+    ) -> None:
         on_result({})
 
     def end(self, kind: str, fields: Fields | None = None, value: str | None = None, on_result: object = None) -> None:

@@ -10,6 +10,7 @@ import os
 import select
 import signal
 import socket
+import struct
 import sys
 import threading
 import time
@@ -28,6 +29,7 @@ from flowfabric.errors import FlowFabricError
 from flowfabric.runtime.liveness.lease_file import read_leases
 from flowfabric.runtime.liveness.probes import ProbeServer, ProbeState
 from flowfabric.runtime.liveness.running_steps import FROZEN, PULSE, Start, map_table, read_starts
+from flowfabric.runtime.liveness.unconfirmed import read_unconfirmed
 
 RETRY_S = 0.1  # after a failed heartbeat. It doubles while the token is rejected, up to the usual interval.
 CHECK_S = 0.25  # for running steps, and for the death of a worker whose forks keep the pipe open
@@ -40,6 +42,7 @@ BUSY_STEP_LEASES = 20  # how many lease durations a step may block the worker wh
 MIN_TIMEOUT_S = 2.0
 MAX_TIMEOUT_S = 30.0  # limits the number of unanswered heartbeats
 MAX_LEASES = 10_000  # in one heartbeat
+MAX_COMMANDS = 1000  # in one request
 
 
 class Renewer:
@@ -118,6 +121,7 @@ class Renewer:
                 self._give_up(leases)
         kill_processes(read_starts(self._table))
         if not self._table[FROZEN]:
+            self._send_unconfirmed()
             with contextlib.suppress(FlowFabricError):  # then the leases expire
                 self._request("leave", self._running_steps(), crashed=True)
 
@@ -144,6 +148,7 @@ class Renewer:
             os.write(2, line.encode())
         steps = self._running_steps()
         kill_processes(read_starts(self._table))
+        self._send_unconfirmed()
         with contextlib.suppress(FlowFabricError):  # then the leases expire
             self._request("leave", steps, frozen=True, overdue=[*overdue])
         pipes = self._terms.get("restart_pipes")
@@ -157,6 +162,14 @@ class Renewer:
                 os.kill(pid, FROZEN_SIGNAL)
                 if sys.platform != "win32":
                     os.kill(pid, signal.SIGCONT)
+
+    def _send_unconfirmed(self) -> None:
+        """The lines before a crash are the ones that people need. The server stores a repeated line once."""
+        with contextlib.suppress(FlowFabricError, ValueError, struct.error):  # a frozen worker may resume and write
+            commands = [json.loads(text) for text in read_unconfirmed(self._table)]
+            for first in range(0, len(commands), MAX_COMMANDS):
+                batch = commands[first : first + MAX_COMMANDS]
+                self._request("commands", [], protocol=self._terms["protocol"], commands=batch)
 
     def _running_steps(self) -> list[Start]:
         return [start for start in read_starts(self._table) if start.name]

@@ -354,42 +354,42 @@ class Calls:
             values = self._exposed_values = self._exposed_values or ExposedValues(self.session)
         values.expose(name, value)
 
-    def log(self, values: tuple[object, ...], on_sent: Callable[[], None] | None = None) -> None:
-        self.write_log(" ".join(map(str, values)) + "\n", on_sent)
+    def log(self, values: tuple[object, ...], is_lasting: bool = False) -> None:
+        self.write_log(" ".join(map(str, values)) + "\n", is_lasting)
 
-    def write_log(self, text: str, on_sent: Callable[[], None] | None = None) -> None:
+    def write_log(self, text: str, is_lasting: bool = False) -> None:
         text = text.encode(errors="replace").decode()
         length = MAX_TEXT_BYTES // 4 if self.session.invocation.keys.encrypts else LOG_PIECE
         pieces = [text[first : first + length] for first in range(0, len(text), length)]
-        for number, piece in enumerate(pieces, 1):
-            self._post("log", {"text": piece, "id": self._line_id(piece)}, on_sent if number == len(pieces) else None)
+        for piece in pieces:
+            self._post("log", {"text": piece, "id": self._line_id(piece)}, is_lasting)
 
-    def progress(self, percent: float | None, message: str | None, on_sent: Callable[[], None] | None = None) -> None:
+    def progress(self, percent: float | None, message: str | None, is_lasting: bool = False) -> None:
         fields, correction = progress_fields(percent, message)
         if correction and self._count("progress", "corrected") == 1:
             run = self.session.invocation
             warning = "run %s reported the progress %.60r, which %s. Use a number from 0 to 100."
             log.warning(warning, run.run_id, percent, correction, extra=log_fields(run.claim))
         if running_step.get() or self.session.definition.batch_size:
-            self._post("progress", fields, on_sent)
+            self._post("progress", fields, is_lasting)
         elif not self.session.is_replaying():
-            self._post("progress", fields | {"started_after": self.session.invocation.delivered}, on_sent)
-        elif on_sent:
-            on_sent()
+            self._post("progress", fields | {"started_after": self.session.invocation.delivered}, is_lasting)
 
-    def _post(self, kind: str, fields: Fields, on_sent: Callable[[], None] | None = None) -> None:
+    def _post(self, kind: str, fields: Fields, is_lasting: bool = False) -> None:
+        """With `is_lasting`, this returns only once a crash of the process could no longer lose the command."""
+
         def check(result: Fields) -> None:
             if "error" in result and result["error"].get("code") != "lease_lost":
                 reason, extra = result["error"].get("message"), log_fields(runs[0].claim)
                 log.warning("cannot save the %s of run %s: %s", kind, runs[0].run_id, reason, extra=extra)
-            if on_sent:
-                on_sent()
 
         runs = [run for run in self.session.runs if not run.is_ended]
         if not runs:
             raise TaskEnded
-        for run in runs:
-            run.post(kind, fields, check)
+        is_lasting = is_lasting and not self.session.invocation.is_replaying()  # a replayed line is stored already
+        for wait in [run.post(kind, fields, check, is_lasting=is_lasting) for run in runs]:
+            if wait:
+                wait()
 
     def _line_id(self, piece: str) -> str:
         """A later invocation writes the same lines with the same IDs, so the server stores them once."""

@@ -24,6 +24,7 @@ from ..liveness.lost_leases import LostLeases
 from ..machine.ending import release
 from ..machine.history import Fields
 from ..machine.invocation import Invocation
+from ..protocol.commands import Command
 from ..protocol.link import Link
 from ..protocol.senders import Senders
 from ..supervision.recycling import Recycling
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("flowfabric")
 
 CLAIM_WAIT_MS = 20_000
+MAX_WRITE_WAIT_S = 0.05  # for a log line, if the server is unreachable
 MAX_STAYING_RUNS = 16  # they have no slots, so this bounds their memory
 UNKNOWN_TASK_DELAY_MS = 10_000  # before any worker gets a run of a task that this one does not define
 RETRY_S = 1.0
@@ -492,6 +494,20 @@ class Dispatcher(BaseHost):
         return [invocation for invocation in list(self._by_run.values()) if not invocation.is_loading]
 
     # ---- calls from invocations and task code ----
+
+    def send_lasting(self, command: Command) -> Callable[[], object] | None:
+        """The renewer has a copy. It dies too if the whole container does, so an idle sender also writes at once."""
+        unconfirmed, on_result = self._leases.unconfirmed, command.on_result
+        if not unconfirmed or not (record := unconfirmed.add(command.text())):
+            return super().send_lasting(command)
+
+        def receive(result: Fields) -> None:
+            unconfirmed.confirm(record)
+            on_result(result)
+
+        command.on_result = receive
+        written = self._sender.send_promptly(command)
+        return functools.partial(written.wait, MAX_WRITE_WAIT_S) if written else None
 
     def may_linger(self) -> bool:
         """A test clock waits for leased runs, and queued runs may need the slot."""

@@ -15,6 +15,7 @@ from ..machine.ending import end_after_steps
 from ..machine.history import Fields, HistoryCache, Step, UndecryptableStep, read_step
 from ..machine.invocation import Invocation
 from ..machine.undecryptable import end_undecryptable
+from ..protocol.commands import Command
 from ..protocol.link import Link
 from ..protocol.watcher import Watcher
 from .pool import Pool
@@ -37,6 +38,7 @@ class BaseHost:
     # In an isolated process, the worker enforces a step's timeout. This gives it the step's entry in `running_steps`,
     # whether the step is marked as cleanup, and the fields of the `fail_step` command if the step has a timeout.
     supervise_step: Callable[[int, bool, Fields], None] | None = None
+    send: Callable[..., None]
 
     def __init__(
         self,
@@ -62,6 +64,18 @@ class BaseHost:
         self._cache = HistoryCache()
         self._watcher = Watcher(Link(client.place), worker_id, self._list_invocations)
         self.watch = self._watcher.watch
+
+    def send_lasting(self, command: Command) -> Callable[[], object] | None:
+        """Returns a function that blocks until the command would outlast this process, or None if it already does."""
+        answered, on_result = threading.Event(), command.on_result
+
+        def receive(result: Fields) -> None:
+            on_result(result)
+            answered.set()
+
+        command.on_result = receive
+        self.send(command)
+        return answered.wait
 
     def refresh(self, invocation: Invocation) -> None:
         self.pool.run(lambda: invocation.receive_steps(self._read_steps(invocation), is_refresh=True))

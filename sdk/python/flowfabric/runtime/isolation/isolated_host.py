@@ -46,6 +46,8 @@ log = logging.getLogger("flowfabric")
 
 POLL_S = 0.01
 
+MAX_UNANSWERED = 1000  # commands, before a log line waits for its commit
+
 
 class WorkerChannel:
     """Also the process's step tracker. The worker hears of a start before the function can freeze this process."""
@@ -217,6 +219,13 @@ class IsolatedHost(BaseHost):
         number = next(self._channel.numbers)
         self._channel.callbacks[number] = command.on_result
         return number
+
+    def send_lasting(self, command: Command) -> Callable[[], object] | None:
+        """The worker has the command once it is in the channel."""
+        if len(self._channel.callbacks) >= MAX_UNANSWERED:
+            return super().send_lasting(command)
+        self.send(command)
+        return None
 
     def may_linger(self) -> bool:
         return self._may_linger

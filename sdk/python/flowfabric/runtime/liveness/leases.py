@@ -14,10 +14,12 @@ from typing import Any
 from ..._embedded.interpreter import find_interpreter
 from ..._embedded.location import Place
 from ..._embedded.programs import NO_TERMINAL
+from ..protocol.commands import PROTOCOL
 from ..renewer import Renewer
 from .lease_file import LeaseFile
 from .probes import ProbeServer, ProbeState
-from .running_steps import RunningSteps
+from .running_steps import RunningSteps, map_table
+from .unconfirmed import Unconfirmed
 
 log = logging.getLogger("flowfabric")
 
@@ -50,6 +52,7 @@ class Leases:
         if sys.platform == "win32" and self._python:
             # A virtual environment's python.exe starts the interpreter as a child, which can survive stop().
             self._python = getattr(sys, "_base_executable", self._python)
+        self.unconfirmed = Unconfirmed(map_table(self.running_steps.source)) if self._python else None
         self._file: LeaseFile | None = None
         self._lock = threading.Lock()
         self._stopped = threading.Event()
@@ -97,6 +100,7 @@ class Leases:
         return {
             "pid": os.getpid(),
             "worker": self.worker_id,
+            "protocol": PROTOCOL,
             "place": self._place.terms(),
             "lease_ms": self.lease_ms,
             "file": self._file.path or self._file.descriptor,

@@ -20,6 +20,7 @@ MAX_ENTRIES = 10_000  # in one heartbeat
 ENTRY_BYTES = 1024
 ENTRY = struct.Struct("=ddIIIH993s")  # follows one byte that is 1 while the entry is in use
 TABLE_BYTES = ENTRY_BYTES * (MAX_ENTRIES + 1)  # only the pages that have been used take memory
+SHARED_BYTES = TABLE_BYTES + (1 << 18)  # the rest belongs to unconfirmed.py
 PULSE = 0  # the offset of a byte that keeps changing
 FROZEN = 1  # the offset of a byte that is 1 while the renewer sends no heartbeats, because the pulse has stopped
 NO_ENTRY = 0  # the offset of the header, so no entry has it
@@ -45,8 +46,8 @@ class Start(NamedTuple):
 def map_table(source: int | str) -> mmap.mmap:
     """`source` is a descriptor, or the name of the shared memory on Windows."""
     if sys.platform == "win32":
-        return mmap.mmap(-1, TABLE_BYTES, tagname=str(source))
-    return mmap.mmap(int(source), TABLE_BYTES)
+        return mmap.mmap(-1, SHARED_BYTES, tagname=str(source))
+    return mmap.mmap(int(source), SHARED_BYTES)
 
 
 class RunningSteps:
@@ -59,7 +60,7 @@ class RunningSteps:
         else:
             self.source = open_anonymous_file("flowfabric-steps")
             self._close_source = weakref.finalize(self, os.close, self.source)
-            os.ftruncate(self.source, TABLE_BYTES)
+            os.ftruncate(self.source, SHARED_BYTES)
         self._table = map_table(self.source)
         self._free: list[int] = []
         self._unused = itertools.count(ENTRY_BYTES, ENTRY_BYTES)

@@ -74,6 +74,7 @@ class Host(Protocol):
     reports: Reports
 
     def send(self, command: Command) -> None: ...
+    def send_lasting(self, command: Command) -> Callable[[], object] | None: ...
     def send_event(self, lease: str, source: object, value: str, new_command: Callable[[], Emit]) -> None: ...
     def watch(self, invocation: Invocation) -> None: ...
     def refresh(self, invocation: Invocation) -> None: ...
@@ -195,13 +196,18 @@ class Invocation:
         value: str | None = None,
         *,
         is_last: bool = False,
-    ) -> None:
+        is_lasting: bool = False,
+    ) -> Callable[[], object] | None:
         """Every command that has a value or an error must pass through here, or through stream_items.py."""
         if self.keys.encrypts:
             fields, value = encrypt_command(self.keys, self.run_id, kind, fields, value)
         if self.history.received and kind != "log":
             fields = {**(fields or {}), "received": self.history.take_received()}
-        self.host.send(Command(kind, self.lease, on_result, fields, value=value, is_last=is_last))
+        command = Command(kind, self.lease, on_result, fields, value=value, is_last=is_last)
+        if is_lasting:
+            return self.host.send_lasting(command)
+        self.host.send(command)
+        return None
 
     # ---- calls from the task function ----
 
@@ -362,15 +368,23 @@ class Invocation:
             self.drained = threading.Event()
         return self.drained
 
-    def post(self, kind: str, fields: Fields, on_result: Callable[[Fields], None], value: str | None = None) -> None:
-        """Sends a command that does not involve a step."""
+    def post(
+        self,
+        kind: str,
+        fields: Fields,
+        on_result: Callable[[Fields], None],
+        value: str | None = None,
+        *,
+        is_lasting: bool = False,
+    ) -> Callable[[], object] | None:
+        """Sends a command that does not involve a step. With `is_lasting`, it returns what `send_lasting` does."""
 
         def receive(result: Fields) -> None:
             with self.lock:
                 self.note_result(result)
             on_result(result)
 
-        self.send_command(kind, fields, receive, value)
+        return self.send_command(kind, fields, receive, value, is_lasting=is_lasting)
 
     def end(
         self,

@@ -3,9 +3,11 @@
 import logging
 import threading
 import time
+from collections.abc import Callable
 
 from ..._embedded.location import Place
 from ..._transport.client import Client, HungUp
+from ..._transport.connection import Request
 from ..._transport.responses import is_too_large
 from ...errors import FlowFabricError
 from ..machine.history import Fields
@@ -41,7 +43,14 @@ class Link:
         self._is_closed = False
         self._next_warning = 0.0
 
-    def request(self, name: str, body: Fields | str, wait_ms: int = 0, client: Client | None = None) -> Fields:
+    def request(
+        self,
+        name: str,
+        body: Fields | str,
+        wait_ms: int = 0,
+        client: Client | None = None,
+        on_written: Callable[[], None] | None = None,
+    ) -> Fields:
         """Raises FlowFabricError only if the request itself is invalid. Pass a `client` that was read earlier to be
         interrupted by every `interrupt` since then.
         """
@@ -49,7 +58,7 @@ class Link:
         data = (body if isinstance(body, str) else ENCODER.encode(body)).encode()
         while not client.hung_up:
             try:
-                response: Fields = client.request("POST", path_of(name), data, waiting_ms=wait_ms)
+                response: Fields = client.send(Request("POST", path_of(name), data, wait_ms, meanwhile=on_written))
                 return response
             except FlowFabricError as problem:
                 if problem.code in INVALID_REQUEST or is_too_large(problem):

@@ -60,6 +60,7 @@ class Sender:
         self._is_stopping = False
         self._open_groups = 0
         self._has_large_claim = False
+        self._written: threading.Event | None = None  # of the next request
         self._thread = threading.Thread(target=self._send_all, name="flowfabric-sender", daemon=True)
 
     def start(self) -> None:
@@ -81,6 +82,16 @@ class Sender:
             if self._open_emits:
                 self._open_emits.pop(command.lease, None)
             self._append(command)
+
+    def send_promptly(self, command: Command) -> threading.Event | None:
+        """If no request is in flight, returns an event that is set once the command has been written to the server."""
+        with self._lock:
+            if self._is_idle and not self._open_groups:
+                self._written = threading.Event()
+            written = self._written
+            self._open_emits.pop(command.lease, None)
+            self._append(command)
+        return written
 
     def send_event(self, lease: str, source: object, value: str, new_command: Callable[[], Emit]) -> None:
         with self._lock:
@@ -188,8 +199,10 @@ class Sender:
             return []
         tail = f'],"claim":{claim.text()}}}' if claim else "]}"
         began = time.monotonic()
+        written, self._written = self._written, None
         try:
-            response = self._link.request("commands", self._head + ",".join([one.text() for one in batch]) + tail)
+            body = self._head + ",".join([one.text() for one in batch]) + tail
+            response = self._link.request("commands", body, on_written=written.set if written else None)
         except FlowFabricError as problem:
             first = batch[0]
             if is_too_large(problem) and len(batch) == 1 and isinstance(first, Emit) and len(first.values) > 1:

@@ -1,6 +1,7 @@
 """Divides a large backlog between two senders, so that the worker executes one half while the other half commits."""
 
 import contextlib
+import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 
@@ -42,6 +43,9 @@ class Senders:
 
     def send(self, command: Command) -> None:
         (self._second if command.lease in self._second_leases else self._first).send(command)
+
+    def send_promptly(self, command: Command) -> threading.Event | None:
+        return (self._second if command.lease in self._second_leases else self._first).send_promptly(command)
 
     def send_event(self, lease: str, source: object, value: str, new_command: Callable[[], Emit]) -> None:
         (self._second if lease in self._second_leases else self._first).send_event(lease, source, value, new_command)
