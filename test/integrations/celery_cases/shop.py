@@ -172,6 +172,12 @@ def send_child() -> None:
     read_request.delay(["parent_id", "root_id"])
 
 
+@app.task
+def send_notes(name: str, count: int) -> None:
+    for number in range(count):
+        note.delay(number, name)
+
+
 @app.task(bind=True)
 def read_request(self: Any, names: list[str]) -> list[Any]:
     return [self.request.get(name) for name in names]

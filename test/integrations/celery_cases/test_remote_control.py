@@ -8,7 +8,6 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -76,11 +75,9 @@ def test_changing_a_worker(deploy: Deploy, system: str) -> None:
     shop.ledger.add("grown.released")
     assert [get(result) for result in results] == ["released"] * 3
 
-    assert "ok" in ask(shop, "rate_limit", task_name="shop.add", rate_limit="2/s")
-    began = time.monotonic()
-    assert [get(result) for result in [shop.send("add", 1, 1) for _ in range(5)]] == [2] * 5
-    assert time.monotonic() - began > 1.5
     assert "ok" in ask(shop, "rate_limit", task_name="shop.add", rate_limit="1/h")
+    first, throttled = shop.send("add", 1, 1), shop.send("add", 2, 2)
+    assert (get(first), get(shop.send("echo", 3)), throttled.state) == (2, 3, "PENDING")
     assert "ok" in ask(shop, "rate_limit", task_name="shop.add", rate_limit=0)
     assert [get(shop.send("add", 1, 1)) for _ in range(3)] == [2] * 3
 
@@ -95,7 +92,7 @@ def test_a_frozen_worker_and_one_without_remote_control_do_not_answer(deploy: De
     worker.send_signal(signal.SIGSTOP)
     assert shop.app.control.ping([f"w0@{shop.queue}", f"w0@{deaf.queue}"], timeout=0.5) == []
     worker.send_signal(signal.SIGCONT)
-    assert ask(shop, "ping") == {"ok": "pong"}
+    eventually(lambda: shop.app.control.ping([f"w0@{shop.queue}"]))
 
 
 def test_purge(deploy: Deploy, system: str) -> None:
@@ -103,6 +100,13 @@ def test_purge(deploy: Deploy, system: str) -> None:
     for countdown in (None, None, 1):
         shop.send("note", 1, "purged", countdown=countdown)
     assert "Purged 3 messages" in run_celery(shop, "purge", "-f")
+    shop.send("note", 2, "purged")
+    with shop.app.connection() as connection:
+        channel = connection.default_channel
+        assert channel.queue_declare(shop.queue).message_count == 1
+        shop.app.amqp.queues[shop.queue](channel).declare()
+        channel.queue_delete(shop.queue)
+        assert channel.queue_declare(shop.queue).message_count == 0
     shop.send("note", 2, "purged")
     shop.start_worker("-P", "solo", "--purge", "--without-mingle")
     assert (get(shop.send("note", 3, "purged")), shop.ledger.read("purged")) == (3, [3])

@@ -6,7 +6,9 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable
+from pathlib import Path
 
+import flowfabric
 import pytest
 from celery import chord, exceptions
 from deployment import PATIENCE_S, Deployment, eventually, get, is_running
@@ -45,6 +47,7 @@ def test_terminate_can_raise_the_soft_limit(shop: Deployment) -> None:
     result = shop.send("clean_up", "soft", link=shop.s("note", "after soft"))
     shop.await_entries("soft")
     result.revoke(terminate=True, signal="SIGUSR1")
+    result.revoke()
     assert shop.await_entries("after soft") == ["stopped early"]
 
 
@@ -55,7 +58,7 @@ def test_the_gevent_pool(deploy: Deploy, system: str) -> None:
     assert shop.await_entries("green", 15) == [worker.pid] * 15
     assert get(chord([shop.s("flaky", "green retry", 1), shop.s("add", 1, 2)])(shop.s("echo"))) == ["sent", 3]
     assert isinstance(get(shop.send("block", "slow", time_limit=1), propagate=False), exceptions.TimeLimitExceeded)
-    terminated = shop.send("clean_up", "killed")
+    terminated = shop.send("clean_up", "killed", link_error=shop.s("note_error", "killed.error"))
     shop.await_entries("killed")
     terminated.revoke(terminate=True)
     assert isinstance(get(terminated, propagate=False), exceptions.TaskRevokedError)
@@ -64,6 +67,7 @@ def test_the_gevent_pool(deploy: Deploy, system: str) -> None:
     eventually(lambda: "worker_shutting_down" in shop.ledger.read("worker"))
     shop.ledger.add("green.released")
     assert (worker.wait(PATIENCE_S), [get(result) for result in blocked]) == (0, ["released"] * 15)
+    assert (shop.ledger.read(terminated.id).count("revoked terminated"), shop.ledger.read("killed.error")) == (1, [])
 
 
 def test_autoscale_grows_from_no_process_and_bootsteps_run(deploy: Deploy, system: str) -> None:
@@ -165,6 +169,8 @@ def test_a_slow_task_neither_holds_nor_reorders_runs_that_were_claimed_ahead(dep
     eventually(lambda: len(list(shop.store.runs(queue=shop.queue, status="queued"))) == len(followers))
     shop.ledger.add("slow.released")
     assert shop.await_entries("order", 40) == list(range(40))
+    shop.send("send_notes", "sent by a task", 60)
+    assert shop.await_entries("sent by a task", 60) == list(range(60))
 
 
 def test_one_request_is_one_trace(deploy: Deploy) -> None:
@@ -182,8 +188,11 @@ with shop_traces.provider.get_tracer("web").start_as_current_span("request"):
     assert len(traces) == 1 and {"run/shop.order", "step charge", "run/shop.fail"} <= names
 
 
-def test_runs_that_the_last_release_left_open(deploy: Deploy) -> None:
-    shop = deploy()
+def test_runs_that_the_last_release_left_open(deploy: Deploy, tmp_path: Path) -> None:
+    """It needs its own store, because the runs of a 0.6.0 worker would follow their tasks to another deployment."""
+    shop = deploy(broker_url=f"flowfabric+sqlite:{tmp_path}/runs.db")
+    shop.store = flowfabric.App(f"{tmp_path}/runs.db")
+    assert list(shop.store.runs()) == []  # starts this release's server
     old_sdk = f"{os.environ['PREVIOUS_RELEASE']}/sdk/python"
     old = {"PYTHONPATH": os.pathsep.join([old_sdk, shop.environment["PYTHONPATH"]])}
     code = """

@@ -1,15 +1,17 @@
 """Revokes a task by cancelling its runs. A record stands in for a task that has not been sent yet, as in a chain."""
 
+import itertools
 from typing import Any
 
 from celery import states
 from celery.backends.base import DisabledBackend
 
 from ..errors import FlowFabricError
-from .store import DAY_S, FINISHED, ID_TAG, RECORD_TASK, Fields, Store, store_of, translating_outages
+from .store import DAY_S, FINISHED, ID_TAG, PAGE_RUNS, RECORD_TASK, Fields, Store, store_of, translating_outages
 
 REVOKED_TAG = "celery.revoked"
 REMEMBER_S = 14 * DAY_S
+SAME_REQUEST_MS = 10_000  # a plain revocation doesn't replace a termination that a worker may not have read yet
 
 # The reasons of cancellations, which are also the messages of Celery's TaskRevokedError.
 REVOKED, TERMINATED, EXPIRED, PURGED = "revoked", "terminated", "expired", "purged"
@@ -65,8 +67,9 @@ def has_own_steps(store: Store, run: Fields) -> bool:
 
 def find_termination_signal(store: Store, task_id: str) -> str | None:
     """A run's reason cannot name the signal, because a termination may follow a plain revocation."""
-    value = store.find_record(REVOKED_TAG, task_id)
-    return value if isinstance(value, str) else None
+    records = list(itertools.islice(store.list_runs(tag=f"{REVOKED_TAG}={task_id}"), PAGE_RUNS))
+    recent = (record for record in records if record["created_at"] >= records[0]["created_at"] - SAME_REQUEST_MS)
+    return next((value for record in recent if isinstance(value := store.read_record(record["id"]), str)), None)
 
 
 def was_revoked_before_sending(store: Store, request: Fields) -> bool:

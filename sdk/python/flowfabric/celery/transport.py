@@ -17,7 +17,7 @@ from .messages import Message, encode_input, keep_arguments_hidden
 from .remote.events import Listener, outbox_of
 from .revocation import purge
 from .settings import unstated_priority_order
-from .store import SCHEME, Fields, Store, get_store
+from .store import SCHEME, Fields, Store, get_store, translating_outages
 from .unsupported import check_exchange, unsupported
 
 LAST_REDIS_PRIORITY = 9
@@ -59,15 +59,28 @@ class Channel(virtual.Channel):
             if kind in self.exchange_types:
                 self.queue_bind(queue, exchange, routing_key)
 
+    @property
+    def client(self) -> NoReturn:
+        advice = "Read a queue's length with queue_declare, and give other uses of Redis their own connection."
+        raise AttributeError(f"FlowFabric's channel has no Redis client. {advice}")
+
     def exchange_declare(self, exchange: Any = None, type: str = "direct", *_args: Any, **_options: Any) -> None:
         if exchange not in self.state.exchanges:
             super().exchange_declare(exchange, type)
 
     def queue_declare(self, queue: Any = None, passive: bool = False, **options: Any) -> Any:
-        """Applications read a queue's length with a passive declaration."""
+        """Applications read a queue's length this way. kombu's own declarations name `durable`, and need no length."""
         declared = super().queue_declare(queue, passive, **options)
-        counts = self._store.get("/v1/counts", queue=queue, status="queued")["counts"] if passive else {}
-        return declared._replace(message_count=counts.get("queued", 0))
+        if not passive and "durable" in options:
+            return declared
+        with translating_outages():
+            counted = self._store.client.call("count_runs", filter={"queue": declared.queue, "status": "queued"}).body
+        messages = [group for group in counted.get("groups", ()) if not group["task"].endswith(".after_failure")]
+        return declared._replace(message_count=sum(group["count"] for group in messages))
+
+    def queue_delete(self, queue: str, if_unused: bool = False, if_empty: bool = False, **_options: Any) -> None:
+        if not if_empty:
+            self.queue_purge(queue)
 
     def basic_publish(self, message: Fields, exchange: str, routing_key: str, **_options: Any) -> None:
         headers = message["headers"]

@@ -26,9 +26,9 @@ RETRY_S = 1.0
 
 
 class Commands:
-    def __init__(self, feeder: Feeder, send: Callable[[Command], None]) -> None:
+    def __init__(self, feeder: Feeder, send: Callable[[Command], None], register: Callable[[], None]) -> None:
         self._feeder, self._node = feeder, feeder.node
-        self._send = send
+        self._send, self._register = send, register
         worker_id = self._node.worker_id
         self._reading_address = mail.address(READING, worker_id)
         addresses = [self._reading_address, mail.address(CHANGING, worker_id)]
@@ -82,6 +82,7 @@ class Commands:
             except Exception:
                 task.rate_limit = old_rate
                 raise
+            self._register()  # so that the limit applies once the sender has the reply
         if command in ("conf", "dump_conf", "report"):
             return hide(reply, [key for _, key in self._node.store.client.keys.entries if key])
         return reply

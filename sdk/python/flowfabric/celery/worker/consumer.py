@@ -27,14 +27,14 @@ class Consumer(Worker):
         options = worker_options(self._queue_names(), threads=max(1, worker.capacity()), lease=lease)
         super().__init__(node.definitions.client, node.definitions.tasks, health_addr=None, _name=node.name, **options)
         self._dispatcher.keeps_queue_order = self._queue_order != "round_robin"
-        self._slots[False].claims_serially = True  # so that a pool with one slot starts its tasks in order
+        self._slots[False].is_ordered = True
         node.worker_id = self._leases.worker_id
         nodes[node.worker_id] = node
         if not worker.forks:
             hosts[node.worker_id, os.getpid()] = PoolHost(node, self._leases.running_steps)
         self.feeder = self._dispatcher.executor = Feeder(node, worker, self._dispatcher, self._leases.running_steps)
         self._supervisor = Supervisor(self.feeder, self._dispatcher, self._follow_worker)
-        self._commands = Commands(self.feeder, self._dispatcher.send)
+        self._commands = Commands(self.feeder, self._dispatcher.send, self._update)
 
     def start(self) -> None:
         """Claims nothing until Celery's loop runs, because receivers of `worker_ready` precede the first task."""

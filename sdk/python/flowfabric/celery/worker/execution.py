@@ -73,7 +73,7 @@ class Execution:
         self._request = request
 
     def trace(self, call: TraceCall) -> Fields | None:
-        """Returns the run's result, unless the run has ended in another way."""
+        """Returns the run's result, unless the run has another ending."""
         task = self.task
         error: Any
         try:

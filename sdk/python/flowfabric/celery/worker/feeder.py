@@ -48,9 +48,9 @@ class Feeder:
         if job.definition.name == RECORD_TASK:
             self._finish_job(job, lambda: end(job.invocation, "finish", {}))
         elif job.invocation.claim.get("history", {"complete": True}).get("complete"):
-            self._prepare(job, may_block=False)
+            self._prepare(job)
         else:
-            self._dispatcher.pool.run(lambda: self._prepare(job, may_block=True))
+            self._dispatcher.pool.run(lambda: self._prepare(job))
 
     def kill(self, job: Job) -> None:
         """A run that the pool has not accepted yet is dropped when its turn comes, or killed by the supervisor."""
@@ -68,7 +68,7 @@ class Feeder:
     def stop(self, timeout_s: float) -> None:
         """Celery stops its own pool."""
 
-    def _prepare(self, job: Job, *, may_block: bool) -> None:
+    def _prepare(self, job: Job) -> None:
         run = job.invocation
         claim = {**run.claim, "history": {**run.claim["history"]}} if "history" in run.claim else run.claim
         try:
@@ -82,26 +82,32 @@ class Feeder:
         except Exception as error:
             self._finish_job(job, functools.partial(fail_malformed, job, error))
         else:
-            if held.may_be_revoked() and not may_block:
-                self._dispatcher.pool.run(lambda: self._enqueue_unless_revoked(held))
-            else:
-                self._enqueue_unless_revoked(held)
+            self._enqueue(held)
 
-    def _enqueue_unless_revoked(self, held: HeldRun) -> None:
-        try:
-            is_revoked = held.is_revoked()
-        except Exception:
-            self._finish_job(held.job, lambda: release([held.run], RETRY_MS))
-            raise
-        if is_revoked:
-            self._finish_job(held.job, lambda: end(held.run, "finish", {"cancelled": REVOKED}))
-            return
+    def _enqueue(self, held: HeldRun) -> None:
+        held.is_ready = not held.may_be_revoked()
         with self.lock:
             if "limits" in held.run.claim:
                 self._ahead.reset()
             held.waiting_since = time.monotonic()
             self._waiting.append(held)
-            if len(self._in_slots) < self.capacity:
+            if held.is_ready:
+                self._fill_soon()
+            else:
+                self._dispatcher.pool.run(lambda: self._check_revocation(held))
+
+    def _check_revocation(self, held: HeldRun) -> None:
+        """The run keeps its position meanwhile."""
+        send_ending: Callable[[], object] | None = functools.partial(release, [held.run], RETRY_MS)
+        try:
+            cancel = functools.partial(end, held.run, "finish", {"cancelled": REVOKED})
+            send_ending = cancel if held.is_revoked() else None
+        finally:
+            with self.lock:
+                held.is_ready = True
+                if send_ending and held in self._waiting:
+                    self._waiting.remove(held)
+                    self._finish_job(held.job, send_ending)
                 self._fill_soon()
 
     # ---- slots ----
@@ -117,21 +123,19 @@ class Feeder:
         """Adopts the pool's size, and releases the runs that have waited too long or cannot start any more."""
         with self.lock:
             self.capacity = self.worker.capacity()
-            is_closed = self._is_closed()
-            if self._waiting and len(self._in_slots) < self.capacity and not is_closed:
-                self._fill_soon()
-            elif self._waiting and (is_closed or time.monotonic() - self._waiting[0].waiting_since > MAX_WAIT_S):
+            is_full = len(self._in_slots) >= self.capacity
+            if self._waiting and (self._is_closed() or (is_full and self._has_waited_too_long())):
                 self._ahead.reset()
                 self._resize()
-                with self._dispatcher.group_commands():
-                    while self._waiting:
-                        held = self._waiting.popleft()
-                        self._finish_job(held.job, functools.partial(release, [held.run]))
+                waiting, self._waiting = self._waiting, deque()
+                if not self._dispatcher.return_runs([held.job for held in waiting]):
+                    self._waiting = waiting
             self._resize()
-        if self._ahead.count(self.capacity):
-            self._dispatcher.fill_slots()
-        else:
-            self._dispatcher.release_excess()
+            self._fill_soon()
+        self._dispatcher.fill_slots()
+
+    def _has_waited_too_long(self) -> bool:
+        return time.monotonic() - self._waiting[0].waiting_since > MAX_WAIT_S
 
     def _is_closed(self) -> bool:
         return self.node.is_closed() or self.worker.is_stopping()
@@ -144,7 +148,7 @@ class Feeder:
 
     def _fill_soon(self) -> None:
         """Only a responsive main loop takes a slot, because a start record forbids running the task anywhere else."""
-        if not self._is_fill_posted:
+        if self._waiting and len(self._in_slots) < self.capacity and not self._is_fill_posted:
             self._is_fill_posted = True
             self.loop.post(self._fill_in_loop)
 
@@ -154,7 +158,9 @@ class Feeder:
             self._fill()
 
     def _fill(self) -> None:
-        while self._waiting and len(self._in_slots) < self.capacity and not self._is_closed():
+        while self._waiting and self._waiting[0].is_ready and len(self._in_slots) < self.capacity:
+            if self._is_closed():
+                return
             held = self._waiting.popleft()
             self._in_slots[held.tag] = self.by_lease[held.run.lease] = held
             held.began = time.monotonic()

@@ -51,6 +51,7 @@ class HeldRun:
     pid = 0  # of the process or greenlet that has accepted it
     has_own_start = False  # this invocation has saved the start record
     has_returned = False  # the pool has reported an outcome, so the process may have another task by now
+    is_ready = False  # for a slot, because it is known not to have been revoked before it was sent
     is_killed = False
     kill_at = math.inf
     waiting_since = began = 0.0
@@ -190,7 +191,7 @@ class HeldRun:
             self._survivors.daemon = True
         try:
             # With another ID, the state becomes a record, which a later state of the task replaces.
-            with delivering(self._plain_delivery({"id": self.run.run_id})):
+            with self._worker.interrupting, delivering(self._plain_delivery({"id": self.run.run_id})):
                 self.pool_job.terminate(self._worker.pool, signal_name)
         finally:
             if self._survivors:
@@ -281,6 +282,8 @@ class HeldRun:
         """The pool has no ending for the run. Celery's Request reports that, and the run follows its decision."""
         assert self.pool_job
         self.has_returned = True
+        with self._worker.interrupting:  # a greenlet can exit before Celery has noted why it was killed
+            pass
         try:
             if self.pool_job.is_revoked():
                 self.cancel(TERMINATED + ANNOUNCED)
@@ -294,7 +297,7 @@ class HeldRun:
                     self._report_failure(execution, error, tell_celery)
         finally:
             self.pool_job.forget()
-            self._end("release", {"crashed": True})  # unless the run has ended in another way
+            self._end("release", {"crashed": True})  # unless it has another ending
 
     def _report_failure(self, execution: Execution, error: Exception, tell_celery: Callable[[], None]) -> None:
         assert self.pool_job

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import threading
 from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
@@ -137,6 +138,7 @@ class CeleryWorker:
         self.forks = self.pool_name == "prefork"
         self.can_interrupt = self.pool_name in ("prefork", "gevent")
         self.cold_signals = 0
+        self.interrupting = threading.RLock()  # held while Celery stops a task and announces that
 
     # ---- connecting ----
 
@@ -281,7 +283,8 @@ class CeleryWorker:
 
     def cancel_running_tasks(self) -> None:
         """Signals the tasks that the pool has accepted and that have not been cancelled yet."""
-        type(self._consumer).cancel_active_requests(self._consumer)
+        with self.interrupting:
+            type(self._consumer).cancel_active_requests(self._consumer)
 
 
 def is_set(exit_code: object) -> bool:

@@ -52,7 +52,7 @@ class StepNotes:
         del self._leases[entry]
 
     def _send(self, entry: int, *note: object) -> None:
-        with contextlib.suppress(OSError, KeyError):  # the worker or the step has ended
+        with contextlib.suppress(OSError, KeyError):  # the worker has exited, or the step has finished
             self._connection.send(to_text([self._leases[entry], *note]).encode())
 
 

@@ -17,11 +17,14 @@ REQUEST_NUMBERS = itertools.count()
 class Slots:
     """Async tasks have their own slots, unless they are isolated or the worker was given only `threads`."""
 
-    claims_serially = False  # one claim is in flight at most, so that no response overtakes another
+    # For an executor that queues runs itself. It gets every claimed run at once, and in order, so only one claim is in
+    # flight.
+    is_ordered = False
 
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
         self.used = 0
+        self.returning: set[str] = set()  # leases of runs that a claim would skip until their release is saved
         self.abandoned = 0  # calls that are still running after their timeout or cancellation; `Stragglers` sets it
         self.overdue = 0  # those of them that no longer count, because their grace period has passed
 
@@ -43,17 +46,20 @@ class Source:
         self.reserved = 0  # slots that claims in flight may fill, and claimed runs that wait for a slot
         self.has_backlog = False  # the last claim got all that it asked for
         self.queues = queues
-        self.is_retired = self.is_claiming = False
+        self.is_retired = False
+        self.is_claiming = self.is_starting = False  # the two phases of a claim for ordered slots
+        self.may_skip_runs = False  # that claim was sent before some runs returned to their queues
         self.tasks = tasks
         self.tasks_text = ENCODER.encode(tasks)  # an app can have hundreds, and every claim lists them
 
     def free(self) -> int:
-        return 0 if self.is_claiming else self.slots.free() - self.reserved
+        is_blocked = self.is_claiming or self.is_starting or self.slots.returning
+        return 0 if is_blocked else self.slots.free() - self.reserved
 
     def claim(self, lease_ms: int, is_idle: bool) -> Claim:
         count = min(self.free(), MAX_RUNS)
         self.reserved += count
-        self.is_claiming = self.slots.claims_serially
+        self.is_claiming = self.slots.is_ordered
         fields = {
             "request_id": str(next(REQUEST_NUMBERS)),
             "max": count,

@@ -275,7 +275,8 @@ class Dispatcher(BaseHost):
                 earlier.lose()
         with self._lock:
             source.reserved += len(jobs) - claim.size
-            source.is_claiming = False
+            is_out_of_order, source.may_skip_runs = source.may_skip_runs, False
+            source.is_starting, source.is_claiming = source.is_claiming, False
             source.queues.note_served(run.get("queue", "") for run in runs)
             source.has_backlog = len(jobs) + len(unknown) >= claim.size
             for job in jobs:
@@ -289,15 +290,23 @@ class Dispatcher(BaseHost):
                 self._leases.update(self._held, added=[run.lease for run in invocations])
                 if self.idle_exit:
                     self.idle_exit.reset()
-            is_stopping = self._is_stopping
-            if not is_stopping:
+            is_unwanted = self._is_stopping or is_out_of_order
+            if is_out_of_order:
+                source.reserved -= len(jobs)
+                source.slots.returning.update(run.lease for run in invocations)
+            if not is_unwanted:
                 self._queued.extend(jobs)
                 self._sender.assign([run.lease for run in invocations], source.slots.capacity)
             admitted = self._admit()
         self._start(admitted)
         release(unknown, UNKNOWN_TASK_DELAY_MS)
-        if is_stopping:
+        if is_unwanted:
             release(invocations)
+        if source.is_starting:
+            with self._lock:
+                source.is_starting = False
+                if source.free() > 0:
+                    self._has_capacity.notify_all()
         return sum(job.is_isolated for job in admitted) if self._processes else 0
 
     def _new_invocation(self, claim: Fields) -> Invocation:
@@ -352,7 +361,8 @@ class Dispatcher(BaseHost):
         admitted = []
         for _ in range(len(self._queued)):
             job = self._queued.popleft()
-            if job.unfinished and (job.slots.free() <= 0 or not self._may_start_runs()):
+            is_full = job.slots.free() <= 0 and not job.slots.is_ordered
+            if job.unfinished and (is_full or not self._may_start_runs()):
                 self._queued.append(job)
                 continue
             job.source.reserved -= 1
@@ -537,6 +547,7 @@ class Dispatcher(BaseHost):
             _, job = self._held.pop(invocation.lease, (None, None))
             self._leases.update(self._held, dropped=[invocation.lease])
             self._sender.forget([invocation.lease])
+            self._note_returned([invocation.lease])
             if job and job.running:
                 limits = [*job.limits(), *(name for one in list(job.running) if one is not job for name in one.limits)]
                 self.stragglers.add(Straggler(job, invocation.run_id, None, limits, lambda: bool(job.running)))
@@ -578,21 +589,31 @@ class Dispatcher(BaseHost):
         self._sender.set_delay(seconds)
 
     def resize(self, capacity: int) -> None:
-        """Sets the number of slots for sync tasks. It takes effect when a run ends, or with `fill_slots`."""
+        """Sets the number of ordered slots. It takes effect when a run ends, or with `fill_slots`."""
         self._slots[False].capacity = capacity
 
-    def release_excess(self) -> None:
-        """Releases the runs that have no slot, because their claim was sent before `resize`."""
+    def return_runs(self, jobs: list[Job]) -> bool:
+        """Releases the jobs that wait in the executor, so that no later run overtakes them. Returns False, without any
+        effect, while later runs are on their way to the executor.
+        """
+        runs = [job.invocation for job in jobs]
         with self._lock:
-            admitted = self._admit()
-            excess: deque[Job] = deque()
-            if self._may_start_runs():
-                excess, self._queued = self._queued, excess
-            for job in excess:
-                job.source.reserved -= 1
-        self._start(admitted)
-        for job in excess:
-            release(job.runs)
+            if any(source.is_starting for source in self._claimers):
+                return False
+            self._slots[False].returning.update(run.lease for run in runs if run.lease in self._held)
+            for source in self._claimers:
+                source.may_skip_runs = source.is_claiming
+        with self.group_commands():
+            release(runs)
+            for job in jobs:
+                self.finish_isolated(job)
+        return True
+
+    def _note_returned(self, leases: list[str]) -> None:
+        """Needs the lock."""
+        if returning := self._slots[False].returning:
+            returning.difference_update(leases)
+            self._has_capacity.notify_all()
 
     def lend_slot(self, session: Session, is_lent: bool) -> None:
         assert isinstance(session, Job)
@@ -654,4 +675,5 @@ class Dispatcher(BaseHost):
                     self.running_steps.remove(entry)
             self._leases.update(self._held, dropped=leases)
             self._sender.forget(leases)
+            self._note_returned(leases)
             self._has_fewer_runs.notify_all()
