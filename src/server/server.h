@@ -55,7 +55,9 @@ enum scope {
   SCOPE_READ = 1, SCOPE_SUBMIT = 2, SCOPE_WORK = 4, SCOPE_ADMIN = 8, SCOPE_ALL = 15,
   SCOPE_OPERATE = 16
 };
-static inline bool scopes_operate(unsigned scopes) { return scopes & (SCOPE_OPERATE | SCOPE_ADMIN); }
+static inline bool scopes_operate(unsigned scopes) {
+  return scopes & (SCOPE_OPERATE | SCOPE_ADMIN);
+}
 struct token {
   uint8_t digest[32]; /* SHA-256 of the token */
   unsigned scopes;

@@ -97,8 +97,13 @@ def test_a_task_can_finish_during_a_soft_shutdown(deploy: Deploy, system: str) -
 TESTS = """
 import json, os, pytest
 from celery.contrib.testing.worker import start_worker
+from deployment import eventually
 
 pytest_plugins = ["celery.contrib.pytest", "flowfabric.pytest_plugin"]
+
+def get(result):  # with `get`, Celery 5.6 trips over Valkey's reply to its second unsubscribe
+    eventually(result.ready)
+    return result.result
 
 @pytest.fixture(scope="session")
 def celery_config():
@@ -110,14 +115,14 @@ def test_the_fixtures(celery_app, celery_worker):
         return 2 * number
 
     celery_worker.reload()
-    assert (double.s(2) | double.s()).delay().get(timeout=90) == 8
+    assert get((double.s(2) | double.s()).delay()) == 8
 
 @pytest.mark.parametrize("pool", ["solo", "threads", "prefork"])
 def test_start_worker(pool):
     import shop
 
     with start_worker(shop.app, pool=pool, perform_ping_check=False, shutdown_timeout=90):
-        assert shop.add.delay(1, 2).get(timeout=90) == 3
+        assert get(shop.add.delay(1, 2)) == 3
 """
 
 

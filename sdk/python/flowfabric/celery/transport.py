@@ -180,7 +180,7 @@ class Transport(virtual.Transport):
         return get_store(options.get("url") or f"{SCHEME}+{self.client.hostname}", options)
 
     def establish_connection(self) -> Any:
-        if not self.source:  # a worker waits for the store by itself
+        if not self.source:  # a worker has its own wait for the store
             try:
                 self.store.get("/healthz")  # health checks expect `ensure_connection` to fail during an outage
             except OperationalError as outage:
