@@ -157,9 +157,9 @@ function pausedRow(incident: Incident): Row {
 const noWorkerRow = (incident: Incident): Row => ({
   status: 'warning',
   label: 'No worker',
-  title: `${runCount(incident)} ${incident.task ? `of ${taskLabel(incident.task)} ` : ''}waiting for a worker`,
+  title: `${runCount(incident)} ${incident.task ? `of ${taskLabel(incident.task)} ` : ''}waiting for a worker in queue ${incident.queue}`,
   href: runsLink({ status: 'queued', task: incident.task, queue: incident.queue }),
-  detail: `Longest wait in queue ${incident.queue}: ${duration(incident.oldest_ms ?? 0)}`,
+  detail: `Longest wait: ${duration(incident.oldest_ms ?? 0)}`,
   remedy: <LinkButton href={link('workers')}>View workers</LinkButton>,
 });
 

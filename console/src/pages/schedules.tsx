@@ -210,6 +210,9 @@ function Skipped({ schedule }: { schedule: Schedule }) {
   );
 }
 
+/** A line that broke inside a number would show other numbers. */
+const breakAfterCommas = (text: string) => text.split(/(?<=,)/).flatMap((part) => [part, <wbr />]);
+
 const COLUMNS: Column<Schedule>[] = [
   {
     name: 'Schedule',
@@ -232,7 +235,7 @@ const COLUMNS: Column<Schedule>[] = [
           title="Show the dates and the skipped runs"
           onClick={() => openDialog(<DetailsDialog schedule={schedule} />)}
         >
-          <code class="name">{schedule.expression}</code>
+          <code class="name">{breakAfterCommas(schedule.expression)}</code>
         </button>
         <small class="name">{schedule.zone ?? 'UTC'}</small>
       </div>

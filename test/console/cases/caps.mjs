@@ -258,12 +258,14 @@ test('the 1,001st queue, budget, quota and worker are on the next page', async (
       window_seconds: 60,
       max_requests_per_window: 1,
     });
+  });
+  // Concurrent registrations of one task conflict in PostgreSQL.
+  for (const name of names)
     await server.call('register_tasks', {
       worker_instance_id: name,
       liveness_ttl_ms: 600_000,
       tasks: [{ name: 'zoned' }],
     });
-  });
   const lastOf = async (operation, items) => {
     const { next_cursor: cursor } = await server.call(operation, { limit: 1000 });
     return (await server.call(operation, { limit: 1000, cursor }))[items].at(-1);

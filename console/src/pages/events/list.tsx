@@ -34,7 +34,7 @@ const COLUMNS: Column<PublishedEvent>[] = [
     name: 'Published by',
     cell: (event) => (
       <div>
-        {publisherLink(event) || <None />} {event.loop && <StatusBadge status="retrying" label="Loop" />}
+        {publisherLink(event)} {event.loop && <StatusBadge status="retrying" label="Loop" />}
       </div>
     ),
     class: 'fill',
