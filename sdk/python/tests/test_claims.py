@@ -12,8 +12,8 @@ def test_a_stale_lease_from_a_repeated_claim_does_not_displace_the_run(monkeypat
     proceed = threading.Event()
     request = Link.request
 
-    def respond_with_a_stale_lease(link, name, body, *args):
-        response = request(link, name, body, *args)
+    def respond_with_a_stale_lease(link, name, body, *args, **options):
+        response = request(link, name, body, *args, **options)
         if name == "commands":
             sent.append(body)
         elif name == "claim" and "wait_ms" in body:

@@ -41,6 +41,7 @@ class Feeder:
         self._in_slots: dict[str, HeldRun] = {}  # by delivery tag
         self.by_lease: dict[str, HeldRun] = {}  # the same runs
         self._is_fill_posted = False
+        self._known_queues: set[str] = set()  # including those that the worker no longer serves
 
     # ---- calls from the dispatcher ----
 
@@ -172,7 +173,9 @@ class Feeder:
                 post_delivery()
 
     def _deliver(self, held: HeldRun) -> None:
-        if held.run.is_ended or self._is_closed():
+        queue = held.run.claim["queue"]
+        is_cancelled = held.is_message and queue in self._known_queues and not self.serves(queue)  # by cancel_consumer
+        if held.run.is_ended or is_cancelled or self._is_closed():
             held.give_back()
         else:
             held.deliver()
@@ -205,7 +208,10 @@ class Feeder:
         self.loop.wait(timeout_s)
 
     def serves(self, queue: str) -> bool:
-        return queue in self.worker.queue_names()
+        """The transport asks whenever Celery starts consuming from a queue."""
+        names = self.worker.queue_names()
+        self._known_queues.update(names)
+        return queue in names
 
     def acknowledge(self, tag: str, requeue: bool) -> None:
         if held := self._in_slots.get(tag):
