@@ -72,7 +72,7 @@ export class Console {
     await this.loaded();
   }
 
-  /** Stops the page's refreshes, as a hidden tab does, until the next `open`. Returns when its last request has ended. */
+  /** Stops the page's refreshes, as a hidden tab does, until the next `open`. Returns when its last request is done. */
   async freeze() {
     await this.page.evaluate(() => {
       Object.defineProperty(document, 'hidden', { get: () => true });

@@ -19,7 +19,7 @@ export type Outcome = string | { warning: string };
 const toast = signal<{ text: string; tone?: 'warn' | 'bad' } | null>(null);
 let toastTimer = 0;
 
-/** Only a success disappears by itself. */
+/** Only a success disappears automatically. */
 function showToast(text: string, tone?: 'warn' | 'bad') {
   toast.value = { text, tone };
   clearTimeout(toastTimer);
