@@ -300,7 +300,7 @@ struct ff_query_executions_args {
   bool with_details;
   struct ff_str error_type;   /* ff_run_details.cause_type if the run has one, else its error_type */
   struct ff_str throttled_by; /* the name of a limit */
-  /* Up to 20 runs whose ID starts with this text. It needs at least 4 digits of the UUID after the partition,
+  /* The runs whose ID starts with this text. It needs at least 4 digits of the UUID after the partition,
    * or 8 without one. */
   struct ff_str id_prefix;
   /* The runs with this key or ID prefix, followed by those that contain these words, as in the operation search. The

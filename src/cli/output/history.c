@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE = 1000, TEXT_BYTES = 400, STEP_LOGS_MAX = 100 };
+enum { PAGE = 1000, TEXT_BYTES = 400 };
 
 struct entry {
   int64_t at;
@@ -36,7 +36,7 @@ struct step_wait {
 struct history {
   struct entry *entries;
   struct step_wait *waits;
-  size_t count, wait_count, step_logs_read;
+  size_t count, wait_count;
   const struct ff_execution *run;
   char worker[TEXT_BYTES]; /* of the last start */
   struct ff_list_approvals_result answers;
@@ -166,9 +166,8 @@ static void add_event(struct cli *cli, struct history *h, const struct ff_event 
   } else if (e->completion > FF_terminal_outcome_success && e->at == h->run->completed_at) {
     bool cancelled = e->completion == FF_terminal_outcome_cancelled;
     if (cancelled) cli_line(cli_reason(h->run->cancelled_by), entry->by, sizeof entry->by);
-    cli_first_line(
-        cli_reason(cancelled ? h->run->cancellation_reason : h->run->failure_reason),
-        entry->detail, sizeof entry->detail);
+    cli_first_line(cli_reason(cancelled ? h->run->cancellation_reason : h->run->failure_reason),
+                   entry->detail, sizeof entry->detail);
   }
 }
 
@@ -222,7 +221,7 @@ static void note_wait(struct history *h, const struct ff_step *s, enum wait_kind
 static void note_cleared_backoffs(struct cli *cli, struct history *h, const struct ff_step *s) {
   struct ff_list_step_attempts_args args = FF_ARGS(list_step_attempts);
   struct ff_list_step_attempts_result log;
-  if (!h->run->replay_count || !s->attempt_index || h->step_logs_read++ >= STEP_LOGS_MAX) return;
+  if (!h->run->replay_count || !s->attempt_index) return;
   args.execution_id = ff_text(h->run->execution_id.text);
   args.name = s->name;
   args.key = s->key;

@@ -300,7 +300,9 @@ static enum ff_rc check_events(struct doctor *d, struct ff_error *error) {
         "event %s is still undelivered after %lld s; check that a server runs the scanner "
         "published_events, and read its log",
         oldest.event.text, (long long)(oldest.age_ms / 1000));
-  else SAY(d, ok, "no published event is overdue");
+  else
+    SAY(d, ok, "no published event is overdue%s",
+        found.is_sample ? "; access to events is checked for only a sample of their readers" : "");
   return oldest.age_ms > LATE_MS ? FF_OK : check_event_loops(d, error);
 }
 

@@ -55,6 +55,7 @@ struct list_event_readers_args {
 struct list_event_readers_result {
   struct ff_memory *memory;
   struct ff_event_readers readers;
+  bool is_sample;
 };
 
 /* One item of list_event_work. */

@@ -15,6 +15,7 @@ struct readers {
   struct tx *tx;
   struct ff_event_reader *items;
   size_t count;
+  bool is_sample;
 };
 
 static void add_reader(struct readers *r, struct ff_event_reader reader) {
@@ -23,6 +24,7 @@ static void add_reader(struct readers *r, struct ff_event_reader reader) {
         text_equal(seen->queue, reader.queue))
       return;
   if (r->count < READERS_MAX) r->items[r->count++] = reader;
+  else r->is_sample = true;
 }
 
 static enum ff_rc add_subscribers(struct readers *r, const void *record) {
@@ -57,10 +59,11 @@ static enum ff_rc add_range(struct readers *r, enum index_id index, uint32_t lim
   const void *first = arena_zalloc(tx_arena(r->tx), record_infos[index_infos[index].kind].size);
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
-  TRY(tx_scan_open(r->tx, index, first, false, limit, &scan));
-  for (const void *record = NULL; limit; limit--) {
+  TRY(tx_scan_open(r->tx, index, first, false, limit + 1, &scan));
+  for (const void *record = NULL;; limit--) {
     TRY(tx_scan_next(&scan, &record));
-    if (!record) break;
+    r->is_sample |= record && !limit;
+    if (!record || !limit) break;
     tx_note(add(r, record), &worst);
   }
   return worst;
@@ -70,11 +73,13 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
                       struct ff_error *e) {
   struct list_event_readers_result *out = result;
   (void)args, (void)prep, (void)e;
-  struct readers r = {tx, ARENA_ARRAY(tx_arena(tx), struct ff_event_reader, READERS_MAX), 0};
+  struct readers r = {.tx = tx,
+                      .items = ARENA_ARRAY(tx_arena(tx), struct ff_event_reader, READERS_MAX)};
   enum ff_rc worst =
       add_range(&r, INDEX_walk_event_subscription, SUBSCRIPTIONS_MAX, add_subscribers);
   tx_note(add_range(&r, INDEX_walk_event_listener, LISTENERS_MAX, add_open_waits), &worst);
   out->readers = (struct ff_event_readers){r.items, r.count};
+  out->is_sample = r.is_sample;
   return worst;
 }
 

@@ -11,7 +11,6 @@
 
 enum {
   GROUPS_EXPECTED = 20000, /* a limit, not a cost */
-  MEMBERS_MAX = 10000,     /* looked at to tell open, running and blocked apart */
   MEMBERS_FIRST = 100,     /* of these first: one that runs decides */
 };
 
@@ -111,7 +110,7 @@ static enum ff_rc live_state(struct tx *tx, struct flow_id id, uint8_t *state, s
   bool known = false;
   struct tx_scan scan;
   TRY(tx_scan_open(tx, INDEX_flow_member_by_flow, &from, false, MEMBERS_FIRST, &scan));
-  for (uint32_t alive = 0; alive < MEMBERS_MAX && found != FF_flow_public_state_running;) {
+  for (uint32_t alive = 0; found != FF_flow_public_state_running;) {
     const void *record = NULL;
     const struct execution *x = NULL;
     TRY(tx_scan_next(&scan, &record));

@@ -15,29 +15,29 @@
 #include "op/step/step.h"
 #include "op/step/warnings.h"
 #include "op/task/task.h"
+#include "op/tx/vec.h"
 
-enum { APPROVALS_MAX = 100, OPEN_WAITS_EXPECTED = 4, ANCESTORS_MAX = 16 };
+enum { OPEN_WAITS_EXPECTED = 4, ANCESTORS_MAX = 16 };
 
 READ_TAKES_ID(describe_run);
 
 static enum ff_rc list_approvals(struct tx *tx, const struct execution *x,
                                  struct ff_pending_approvals *out) {
   struct step from = step_key_of(x, TEXT_LIT(""), TEXT_LIT(""));
-  struct ff_pending_approval *items = NULL;
+  VEC(struct ff_pending_approval) pending = {0};
   struct tx_scan scan;
   if (!x->step_count || x->lifecycle_phase == FF_lifecycle_phase_terminal) return FF_OK;
   TRY(tx_scan_open(tx, INDEX_step_asked_by_run, &from, false, OPEN_WAITS_EXPECTED, &scan));
-  while (out->count < APPROVALS_MAX) {
+  for (;;) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     const struct step *s = record;
     if (!s) break;
     if (s->state != FF_step_state_waiting || !text_nonempty(s->question)) continue;
-    if (!items) items = ARENA_ARRAY(tx_arena(tx), struct ff_pending_approval, APPROVALS_MAX);
-    items[out->count++] =
-        (struct ff_pending_approval){s->name, s->step_key, s->question, s->asked_at, s->due_at};
-    out->items = items;
+    struct ff_pending_approval item = {s->name, s->step_key, s->question, s->asked_at, s->due_at};
+    VEC_PUSH(tx_arena(tx), pending, item);
   }
+  *out = (struct ff_pending_approvals){pending.items, pending.count};
   return FF_OK;
 }
 

@@ -8,18 +8,19 @@
 #include "op/create/submission.h"
 #include "op/query/find_executions.h"
 #include "op/step/dismissal.h"
+#include "op/tx/vec.h"
 
-enum { KINDS_MAX = 1000, KINDS_EXPECTED = 4, KEY_MAX_BYTES = 256 };
+enum { MARKED_RUNS_MAX = 1000, KINDS_EXPECTED = 4, KEY_MAX_BYTES = 256, SHOWN_MAX_BYTES = 48 };
 
 struct finding {
   struct tx *tx;
   const struct ff_find_executions_args *a;
   struct ff_str namespace_;
-  const struct execution **found;
-  uint32_t count;
+  VEC(const struct execution *) found;
   const struct kind_key **keys; /* the records of the key, one for each task */
   uint32_t key_count;
   bool names_deleted_run; /* a record of a queue does */
+  bool omits_runs;
 };
 
 static enum ff_rc find_prepare(const struct op_config *config, const void *args, void *prep,
@@ -37,7 +38,8 @@ static enum ff_rc find_prepare(const struct op_config *config, const void *args,
 static void add_found(struct finding *f, const struct execution *x) {
   struct ff_str kind = f->a->execution_kind;
   if (!access_sees_run(f->tx, x)) return;
-  if (!text_nonempty(kind) || text_equal(kind, x->execution_kind)) f->found[f->count++] = x;
+  if (!text_nonempty(kind) || text_equal(kind, x->execution_kind))
+    VEC_PUSH(tx_arena(f->tx), f->found, x);
 }
 
 /* Such a record remains only so that a later submission can supersede the run. */
@@ -53,16 +55,17 @@ static enum ff_rc find_by_kind(struct finding *f) {
   struct kind_key from = {.partition = partition,
                           .namespace_ = f->namespace_,
                           .idempotency_key = f->a->idempotency_key};
-  const struct kind_key **keys = ARENA_ARRAY(tx_arena(f->tx), const struct kind_key *, KINDS_MAX);
+  VEC(const struct kind_key *) stored = {0};
   struct tx_scan scan;
-  uint32_t count = 0;
   enum ff_rc worst = FF_OK;
   TRY(tx_scan_open(f->tx, INDEX_kind_key_by_key, &from, false, KINDS_EXPECTED, &scan));
-  for (const void *record = NULL; count < KINDS_MAX; keys[count++] = record) {
+  for (const void *record = NULL;;) {
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
+    VEC_PUSH(tx_arena(f->tx), stored, record);
   }
-  f->keys = keys;
+  const struct kind_key **keys = f->keys = stored.items;
+  uint32_t count = stored.count;
   const struct execution **of = ARENA_ARRAY(tx_arena(f->tx), const struct execution *, count + 1);
   for (uint32_t i = 0; i < count; i++) {
     struct execution at = {.partition = partition, .id = keys[i]->execution_id};
@@ -79,7 +82,7 @@ static enum ff_rc find_by_kind(struct finding *f) {
 /* Searches the lane keys of every partition. A run that was found by its task's key hides other runs of that task. */
 static enum ff_rc find_by_lane(struct finding *f) {
   struct arena *arena = tx_arena(f->tx);
-  uint32_t partitions = tx_config(f->tx)->flow_partitions, of_kind = f->count;
+  uint32_t partitions = tx_config(f->tx)->flow_partitions, of_kind = f->found.count;
   const struct idempotency **entries = ARENA_ARRAY(arena, const struct idempotency *, partitions);
   const struct execution **of = ARENA_ARRAY(arena, const struct execution *, partitions);
   struct idempotency key = {.namespace_ = f->namespace_, .idempotency_key = f->a->idempotency_key};
@@ -99,7 +102,8 @@ static enum ff_rc find_by_lane(struct finding *f) {
   for (uint32_t p = 0; p < partitions; p++) {
     uint32_t i = 0;
     f->names_deleted_run |= entries[p] && !of[p];
-    while (of[p] && i < of_kind && !text_equal(f->found[i]->execution_kind, of[p]->execution_kind))
+    while (of[p] && i < of_kind &&
+           !text_equal(f->found.items[i]->execution_kind, of[p]->execution_kind))
       i++;
     if (i == of_kind) add_found(f, of[p]);
   }
@@ -110,8 +114,8 @@ static enum ff_rc find_by_lane(struct finding *f) {
 static bool has_newer_run(const struct finding *f, struct ff_str task) {
   for (uint32_t i = 0; i < f->key_count; i++)
     if (text_equal(f->keys[i]->execution_kind, task)) return true;
-  for (uint32_t i = 0; i < f->count; i++)
-    if (text_equal(f->found[i]->execution_kind, task)) return true;
+  for (uint32_t i = 0; i < f->found.count; i++)
+    if (text_equal(f->found.items[i]->execution_kind, task)) return true;
   return false;
 }
 
@@ -120,11 +124,12 @@ static enum ff_rc find_by_mark(struct finding *f) {
   struct execution from = {.key_mark = key_mark(f->a->idempotency_key)};
   struct tx_scan scan;
   TRY(tx_scan_open_backwards(f->tx, INDEX_execution_by_key, &from, false, KINDS_EXPECTED, &scan));
-  for (uint32_t seen = 0; seen < KINDS_MAX && !(f->count && f->a->execution_kind.len); seen++) {
+  for (uint32_t seen = 0; !(f->found.count && f->a->execution_kind.len); seen++) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     const struct execution *x = record;
-    if (!x) break;
+    f->omits_runs = x && seen == MARKED_RUNS_MAX;
+    if (!x || f->omits_runs) break;
     bool is_in_namespace = text_equal(f->namespace_, x->namespace_) ||
                            text_equal(f->namespace_, submission_key_namespace(tx_config(f->tx), x));
     if (is_in_namespace && !x->erasing && text_equal(x->idempotency_key, f->a->idempotency_key) &&
@@ -138,21 +143,25 @@ enum ff_rc key_find_runs(struct tx *tx, const struct ff_find_executions_args *a,
                          struct run_candidates *out) {
   struct finding f = {.tx = tx, .a = a};
   f.namespace_ = text_present(a->namespace_) ? a->namespace_ : TEXT_LIT("");
-  f.found = ARENA_ARRAY(tx_arena(tx), const struct execution *,
-                        KINDS_MAX + tx_config(tx)->flow_partitions);
   TRY(find_by_kind(&f));
-  if (!f.count || !text_nonempty(a->execution_kind)) TRY(find_by_lane(&f));
+  if (!f.found.count || !text_nonempty(a->execution_kind)) TRY(find_by_lane(&f));
   /* Expired keys come last, so that they never make a live key ambiguous. */
-  if (!f.count && !f.names_deleted_run) TRY(find_by_mark(&f));
-  *out = (struct run_candidates){f.found, f.count, true};
+  if (!f.found.count && !f.names_deleted_run) TRY(find_by_mark(&f));
+  *out = (struct run_candidates){f.found.items, f.found.count, f.found.count || !f.omits_runs};
   return FF_OK;
 }
 
 /* A caller would mistake the previous run for the one that its transaction has submitted. */
 enum ff_rc key_find_current_runs(struct tx *tx, const struct ff_find_executions_args *a,
-                                 struct run_candidates *out) {
+                                 struct run_candidates *out, struct ff_error *e) {
   bool is_previous = false;
   TRY(key_find_runs(tx, a, out));
+  if (!out->complete)
+    return error_field(e, FF_CODE_invalid_input, "idempotency_key",
+                       "the newest %d runs with the key `" TEXT_FMT
+                       "` belong to other tasks or "
+                       "namespaces; list the runs with this key to find an older one",
+                       MARKED_RUNS_MAX, TEXT_ARG(text_cut(a->idempotency_key, SHOWN_MAX_BYTES)));
   if (out->count == 1 && a->execution_kind.len)
     TRY(submission_follows(tx, out->items[0], &is_previous));
   if (is_previous) out->count = 0;
@@ -164,8 +173,8 @@ static enum ff_rc find_run(struct tx *tx, const void *args, const void *prep, vo
   struct ff_find_executions_result *r = result;
   struct arena *arena = tx_arena(tx);
   struct run_candidates f;
-  (void)prep, (void)e;
-  TRY(key_find_current_runs(tx, args, &f));
+  (void)prep;
+  TRY(key_find_current_runs(tx, args, &f, e));
   struct ff_str *ids = ARENA_ARRAY(arena, struct ff_str, f.count + 1);
   for (uint32_t i = 0; i < f.count; i++) ids[i] = execution_id_text(f.items[i], arena);
   r->execution_ids = (struct ff_strs){ids, f.count};

@@ -8,6 +8,6 @@
 
 /* Like key_find_runs, but without a task's run that a pending SQL submission is about to follow. */
 enum ff_rc key_find_current_runs(struct tx *, const struct ff_find_executions_args *,
-                                 struct run_candidates *) MUST_USE;
+                                 struct run_candidates *, struct ff_error *) MUST_USE;
 
 #endif

@@ -20,6 +20,7 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
 static enum ff_rc find_by_prefix(struct tx *tx, const struct ff_resolve_run_args *a,
                                  struct run_candidates *out) {
   TRY(shortlist_load(tx, &(struct ff_query_executions_args){.id_prefix = a->run}, NULL, out));
+  if (!out->complete) return FF_OK; /* it is ambiguous */
   uint32_t count = 0;
   for (uint32_t i = 0; i < out->count; i++) {
     const struct execution *x = out->items[i];
@@ -55,7 +56,7 @@ static enum ff_rc resolve_run(struct tx *tx, const void *args, const void *prep,
     exec_id_format(id, &r->execution_id);
     return FF_OK;
   }
-  TRY(key_find_current_runs(tx, &key, &runs));
+  TRY(key_find_current_runs(tx, &key, &runs, e));
   bool is_key = runs.count > 0;
   if (!is_key && !a->exact) TRY(find_by_prefix(tx, a, &runs));
   if (!runs.count)

@@ -40,6 +40,7 @@ enum ff_rc run_filter_parse(const struct op_config *config,
                             const struct ff_query_executions_args *a, struct run_filter *f,
                             struct ff_error *e) {
   TRY(parse_statuses(a->status, f, e));
+  f->by_id_prefix = id_prefix_parse(a->id_prefix, config->flow_partitions, &f->id_prefix);
   f->by_parent = text_present(a->parent);
   if (f->by_parent && !text_equal_c(a->parent, "none") &&
       (exec_id_parse(a->parent, "parent", config->flow_partitions, &f->parent, NULL) != FF_OK ||
@@ -113,6 +114,7 @@ enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_ar
   bool may_be_internal = a->queue.len || a->lane_id.len || a->execution_kind.len;
   *match = (may_be_internal || !queue_is_internal(x->lane_id)) &&
            (!f->by_parent || has_parent(f, x)) &&
+           (!f->by_id_prefix || id_prefix_matches(&f->id_prefix, x)) &&
            (!a->idempotency_key.len || text_equal(a->idempotency_key, x->idempotency_key)) &&
            (!a->error_type.len || text_equal(a->error_type, run_error_type(x))) &&
            (!a->tags.count || has_tags(tx_arena(tx), x, a->tags));

@@ -4,13 +4,15 @@
 #ifndef OP_QUERY_RUN_FILTER_H
 #define OP_QUERY_RUN_FILTER_H
 
-#include "op/execution/read.h"
+#include "op/query/id_prefix.h"
 
 struct run_filter {
   uint32_t statuses; /* a bit for each status; 0 = any */
   bool only_dismissed, omits_dismissed;
   bool by_parent;
   struct exec_id parent; /* nil selects the runs that have none */
+  bool by_id_prefix;
+  struct id_prefix id_prefix;
 };
 
 /* Runs that were found without a walk, in no order. The caller still filters them. */
@@ -29,7 +31,8 @@ enum ff_rc run_filter_matches(struct tx *, const struct ff_query_executions_args
 /* The runs that may be children of the parent. */
 enum ff_rc run_filter_family(struct tx *, const struct run_filter *,
                              struct run_candidates *) MUST_USE;
-/* The runs that find_executions returns for the key (find_executions.c). */
+/* The runs that find_executions returns for the key (find_executions.c). They are incomplete if none was found among
+ * the newest runs with the key. */
 enum ff_rc key_find_runs(struct tx *, const struct ff_find_executions_args *,
                          struct run_candidates *) MUST_USE;
 /* False if no queue and no task is paused. */

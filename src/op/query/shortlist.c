@@ -4,14 +4,9 @@
 #include "op/access/access.h"
 #include "op/query/query.h"
 
-#include <ctype.h>
-
 enum {
   SEARCH_HITS_MAX = 100000, /* all hits of one millisecond must fit */
   SEARCH_MAX_BYTES = 1024,
-  PREFIX_DIGITS_MIN = 4,
-  BARE_PREFIX_DIGITS_MIN =
-      8, /* a short number is more likely the key of a run that does not exist */
   PREFIX_MATCHES_MAX = 20,
   FAILURES_MAX = 1000,
   FAILURES_EXPECTED = 64
@@ -19,48 +14,11 @@ enum {
 
 /* ---- the start of an ID ---- */
 
-struct id_prefix {
-  int64_t partition; /* -1 = any */
-  struct uuid least;
-  size_t digits;
-};
-
-/* `7.01a2a08b-8d`, `{fp:7}:01a2a08b-8d` or `01a2a08b-8d`. */
-static bool parse_prefix(struct ff_str text, uint32_t partitions, struct id_prefix *out) {
-  bool braces = text.len > 4 && !memcmp(text.ptr, "{fp:", 4);
-  const char *end = text.len ? memchr(text.ptr, braces ? '}' : '.', text.len) : NULL;
-  size_t at = 0;
-  *out = (struct id_prefix){.partition = -1};
-  if (end) {
-    const char *number = text.ptr + (braces ? 4 : 0);
-    if (!parse_i64(text_of(number, (size_t)(end - number)), &out->partition)) return false;
-    if (out->partition < 0 || out->partition >= partitions) return false;
-    at = (size_t)(end - text.ptr) + 1;
-    if (braces && (at == text.len || text.ptr[at++] != ':')) return false;
-  }
-  for (size_t i = 0; at + i < text.len; i++) {
-    int c = tolower((unsigned char)text.ptr[at + i]);
-    bool hyphen = i == 8 || i == 13 || i == 18 || i == 23;
-    if (i == 36 || (hyphen ? c != '-' : !isxdigit(c))) return false;
-    if (hyphen) continue;
-    int digit = c <= '9' ? c - '0' : c - 'a' + 10;
-    out->least.b[out->digits / 2] |= (uint8_t)(out->digits % 2 ? digit : digit << 4);
-    out->digits++;
-  }
-  return out->digits >= (end ? PREFIX_DIGITS_MIN : BARE_PREFIX_DIGITS_MIN);
-}
-
-static bool has_prefix(struct uuid id, const struct id_prefix *p) {
-  size_t whole = p->digits / 2;
-  return !memcmp(id.b, p->least.b, whole) &&
-         (p->digits % 2 == 0 || (id.b[whole] & 0xf0) == p->least.b[whole]);
-}
-
 static enum ff_rc add_by_id_prefix(struct tx *tx, struct ff_str text, struct run_candidates *out) {
   uint32_t partitions = tx_config(tx)->flow_partitions, most = out->count + PREFIX_MATCHES_MAX;
   struct id_prefix prefix;
   enum ff_rc worst = FF_OK;
-  if (!parse_prefix(text, partitions, &prefix)) return FF_OK;
+  if (!id_prefix_parse(text, partitions, &prefix)) return FF_OK;
   struct execution from = {.id = prefix.least};
   bool after = !uuid_is_nil(from.id);
   for (int i = 15; after && !from.id.b[i]--;) i--; /* a scan starts after its key */
@@ -72,7 +30,7 @@ static enum ff_rc add_by_id_prefix(struct tx *tx, struct ff_str text, struct run
     for (const void *record; rc == FF_OK && out->count < most;) {
       rc = tx_scan_next(&scan, &record);
       const struct execution *x = record;
-      if (rc != FF_OK || !x || !has_prefix(x->id, &prefix)) break;
+      if (rc != FF_OK || !x || !id_prefix_matches(&prefix, x)) break;
       if (access_sees_run(tx, x)) out->items[out->count++] = x;
     }
     tx_note(rc, &worst);
@@ -169,5 +127,7 @@ enum ff_rc shortlist_load(struct tx *tx, const struct ff_query_executions_args *
   if (a->search.len || a->search_hits.count) return list_search(tx, a, out);
   if (!a->id_prefix.len) return list_failures(tx, a, p, out);
   out->items = ARENA_ARRAY(tx_arena(tx), const struct execution *, PREFIX_MATCHES_MAX);
-  return add_by_id_prefix(tx, a->id_prefix, out);
+  TRY(add_by_id_prefix(tx, a->id_prefix, out));
+  out->complete = out->count < PREFIX_MATCHES_MAX;
+  return FF_OK;
 }

@@ -490,7 +490,7 @@ static enum ff_rc list_named(struct walk *w, const struct way *way, const struct
   struct run_candidates found = {0};
   TRY(way->of_key ? key_find_runs(w->tx, &key, &found)
                   : run_filter_family(w->tx, &w->prep->filter, &found));
-  *all = found.complete;
+  *all = found.complete || way->of_key; /* the index of keys has the others */
   w->listed.items = found.items;
   for (uint32_t i = 0; i < found.count; i++)
     if (!after || comes_first(w->prep, start, found.items[i]))

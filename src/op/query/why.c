@@ -28,12 +28,7 @@
 
 #include "flowfabric/why.h"
 
-enum {
-  BLOCKERS_MAX = 512,
-  CAPABLE_MAX = 16,
-  EDGES_EXAMINED_MAX = 10000,
-  SIGNALS_EXAMINED_MAX = 64
-};
+enum { BLOCKERS_MAX = 512, CAPABLE_MAX = 16, EDGES_EXPECTED_MAX = 10000 };
 
 READ_TAKES_ID(why);
 
@@ -472,11 +467,11 @@ static enum ff_rc list_open_edges(struct inquiry *q, uint32_t edges) {
   struct edge from = {.partition = q->x->partition,
                       .flow_id = q->x->flow_id,
                       .downstream_execution_id = q->x->id};
-  uint32_t most = edges < EDGES_EXAMINED_MAX ? edges : EDGES_EXAMINED_MAX;
+  uint32_t most = edges < EDGES_EXPECTED_MAX ? edges : EDGES_EXPECTED_MAX;
   enum ff_rc worst = FF_OK;
   struct tx_scan scan;
   TRY(tx_scan_open(q->tx, INDEX_edge_in, &from, false, most + 1, &scan));
-  for (uint32_t seen = 0; seen < most && q->r->blockers.count < BLOCKERS_MAX; seen++) {
+  for (uint32_t seen = 0; seen < edges && q->r->blockers.count < BLOCKERS_MAX; seen++) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     const struct edge *edge = record;
@@ -667,7 +662,7 @@ static enum ff_rc mention_unread_signal(struct inquiry *q) {
   struct arena *arena = tx_arena(q->tx);
   struct tx_scan scan;
   TRY(tx_scan_open(q->tx, INDEX_mail_by_execution, &from, false, 4, &scan));
-  for (uint32_t seen = 0; seen < SIGNALS_EXAMINED_MAX; seen++) {
+  for (;;) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     const struct mail *signal = record;

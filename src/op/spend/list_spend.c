@@ -3,8 +3,9 @@
  */
 #include "op/budget/budget.h"
 #include "op/execution/read.h"
+#include "op/tx/vec.h"
 
-enum { BUDGETS_MAX = 256, BUDGETS_FIRST = 4 };
+enum { BUDGETS_FIRST = 4 };
 
 READ_TAKES_ID(list_spend);
 
@@ -29,21 +30,21 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   const struct exec_id *id = prep;
   struct ff_list_spend_result *r = result;
   struct budget_ledger from = {.execution_partition = id->partition, .execution_id = id->uuid};
-  struct ff_spend *spends = ARENA_ARRAY(tx_arena(tx), struct ff_spend, BUDGETS_MAX);
+  VEC(struct ff_spend) spends = {0};
   enum ff_rc worst = FF_OK;
   struct tx_scan scan;
-  size_t count = 0;
   (void)args;
   TRY(tx_scan_open(tx, INDEX_budget_ledger_by_execution, &from, false, BUDGETS_FIRST, &scan));
-  while (count < BUDGETS_MAX) {
+  for (;;) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     if (!record) break;
-    enum ff_rc rc = add_spend(tx, record, &spends[count++], e);
+    VEC_PUSH(tx_arena(tx), spends, (struct ff_spend){0});
+    enum ff_rc rc = add_spend(tx, record, &spends.items[spends.count - 1], e);
     if (rc != FF_OK && worst != FF_MISS)
       worst = rc; /* continue, so that all missing records load in one round */
   }
-  r->spends = (struct ff_spends){spends, count};
+  r->spends = (struct ff_spends){spends.items, spends.count};
   return worst;
 }
 

@@ -7,6 +7,7 @@
 #include "op/limit/limit.h"
 #include "op/schedule/schedule.h"
 #include "op/task/task.h"
+#include "op/tx/vec.h"
 #include "op/worker/definition.h"
 #include "op/worker/deploy.h"
 #include "op/worker/limits.h"
@@ -15,12 +16,7 @@
 
 #include <stdlib.h>
 
-enum {
-  LIMITS_OF_WORKER_MAX = 1000,
-  TTL_MAX_MS = 86400000,
-  WARNINGS_MAX = 20,
-  SCHEDULES_EXAMINED_MAX = 5000 /* for orphans, which keeps a worker's start quick */
-};
+enum { LIMITS_OF_WORKER_MAX = 1000, TTL_MAX_MS = 86400000, WARNINGS_MAX = 20 };
 
 struct limit_call {
   struct ff_set_limit_args args;
@@ -255,15 +251,16 @@ static enum ff_rc report_if_orphan(struct registration *r, const struct roster *
 /* Opens the scan, and loads all that the orphan check will look at. */
 static enum ff_rc list_task_schedules(struct tx *tx, const struct schedule ***out, size_t *count) {
   struct tx_scan scan;
-  *out = ARENA_ARRAY(tx_arena(tx), const struct schedule *, SCHEDULES_EXAMINED_MAX);
+  VEC(const struct schedule *) found = {0};
   TRY(tx_scan_open(tx, INDEX_schedule_by_origin, &(struct schedule){0}, false, 256, &scan));
-  for (uint32_t seen = 0; seen < SCHEDULES_EXAMINED_MAX; seen++) {
+  for (;;) {
     const void *record = NULL;
     TRY(tx_scan_next(&scan, &record));
     const struct schedule *s = record;
     if (!s || s->namespace_.len) break;
-    if (schedule_belongs_to_task(s)) (*out)[(*count)++] = s;
+    if (schedule_belongs_to_task(s)) VEC_PUSH(tx_arena(tx), found, s);
   }
+  *out = found.items, *count = found.count;
   return FF_OK;
 }
 

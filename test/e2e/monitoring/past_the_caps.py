@@ -233,6 +233,37 @@ def flow_statuses(server: Server) -> None:
     server.operation("set_lane_state", lane_id="etl", state="active")
 
 
+def id_prefix(server: Server) -> None:
+    runs = submit_all(server, [{"task": "alike", "queue": "alike"}] * 21)
+    last = max(runs, key=lambda run: (int(run.split(".")[0]), run))
+    server.ok("POST", f"/v1/runs/{last}/cancel", {})
+    prefix = last.split(".")[1][:8]
+    for selector, count in (({"status": "cancelled"}, 1), ({}, sum(f".{prefix}" in run for run in runs))):
+        found = server.operation("query_executions", id_prefix=prefix, execution_kind="alike", **selector)
+        assert len(found["executions"]) == count, found
+
+
+def shared_key(server: Server) -> None:
+    submit_all(server, [{"task": f"k{n:04}", "queue": "keyed", "key": "shared"} for n in range(1001)])
+    for selector, count in (({}, 1001), ({"execution_kind": "k1000"}, 1)):
+        assert len(server.operation("find_executions", idempotency_key="shared", **selector)["execution_ids"]) == count
+
+
+def approvals(server: Server) -> None:
+    worker = Worker(server)
+    lease = worker.start()
+    for name in (f"q{n}" for n in range(101)):
+        apply(worker, lease, {"type": "wait", "name": name, "signal": name, "question": "Ship it?"})
+    [run] = list_all(server, task=worker.name)
+    assert len(server.ok("GET", f"/v1/runs/{run['id']}")["approvals"]) == 101
+
+
+def event_readers(server: Server) -> None:
+    tasks = [{"name": f"on{n}", "lane_id": "on", "on": [f"event{n}"]} for n in range(1001)]
+    server.operation("register_tasks", worker_instance_id="on", liveness_ttl_ms=HOUR_MS, tasks=tasks)
+    assert "only a sample" in checks(server)["events"]
+
+
 def budgets(server: Server) -> None:
     for _ in range(1001):
         server.operation("create_quota_policy", quota_policy_id=str(uuid4()), max_concurrent=1)
@@ -250,7 +281,9 @@ def store_of(kind: str) -> Iterator[str]:
 
 if __name__ == "__main__":
     cases = [search, lost_worker, small_incident, many_causes, flow_statuses, unfinished_runs, limits, completed_runs]
+    cases += [id_prefix, approvals]
+    sqlite_cases = [budgets, shared_key, event_readers]
     for store in ("sqlite", "postgres", "valkey", "shards"):
         with store_of(store) as store_url, serving(store_url, FF_DEV_MODE="1") as started:
             print(store, flush=True)
-            run_cases(started, cases + [schedules, tasks_and_queues] + [budgets] * (store == "sqlite"))
+            run_cases(started, cases + [schedules, tasks_and_queues] + sqlite_cases * (store == "sqlite"))
