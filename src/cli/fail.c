@@ -19,16 +19,16 @@
 int cli_exit_of(const struct ff_error *error) {
   if (error->code == FF_CODE_unauthorized || error->code == FF_CODE_forbidden) return CLI_AUTH;
   switch (error->rc) {
-    case FF_OK: return CLI_OK;
-    case FF_NOT_FOUND: return CLI_MISSING;
-    case FF_CONFIG: return CLI_USAGE;
-    case FF_TRANSPORT:
-    case FF_UNAVAILABLE:
-    case FF_RESOURCE_EXHAUSTED:
-    case FF_TIMEOUT:
-    case FF_DISCONNECTED:
-    case FF_NO_MEMORY: return CLI_UNREACHABLE;
-    default: return CLI_REFUSED;
+  case FF_OK: return CLI_OK;
+  case FF_NOT_FOUND: return CLI_MISSING;
+  case FF_CONFIG: return CLI_USAGE;
+  case FF_TRANSPORT:
+  case FF_UNAVAILABLE:
+  case FF_RESOURCE_EXHAUSTED:
+  case FF_TIMEOUT:
+  case FF_DISCONNECTED:
+  case FF_NO_MEMORY: return CLI_UNREACHABLE;
+  default: return CLI_REFUSED;
   }
 }
 
@@ -37,31 +37,31 @@ static const char *default_message(const struct cli *cli, const struct ff_error 
   const char *phase = ff_error_context_get(error, "lifecycle_phase");
   const char *verb = cli->verb ? cli->verb->name : "";
   switch (error->code) {
-    case FF_CODE_execution_not_terminal: return "the run has not finished";
-    case FF_CODE_execution_not_active:
-      return phase && strcmp(phase, "terminal") == 0 ? "the run has already finished"
-                                                     : "the run is not running";
-    case FF_CODE_execution_not_eligible:
-      if (strcmp(verb, "release-hold") == 0) return "the run is not on hold";
-      if (strcmp(verb, "unblock") == 0) return "the run is not blocked for this reason";
-      if (strcmp(verb, "call") == 0) return "the run's status does not allow this operation";
-      return "the run must be queued and ready to start";
-    case FF_CODE_execution_not_suspended: return "the run is not suspended";
-    case FF_CODE_already_suspended: return "the run is already suspended";
-    case FF_CODE_not_runnable: return "the run is not waiting to start";
-    case FF_CODE_deps_not_satisfied: return "the run is still waiting for its dependencies";
-    case FF_CODE_not_blocked_by_deps: return "the run is not waiting for dependencies";
-    case FF_CODE_target_not_signalable: return "the run cannot receive a signal now";
-    case FF_CODE_waitpoint_not_found: return "the waitpoint does not exist";
-    case FF_CODE_waitpoint_closed: return "the waitpoint no longer accepts signals";
-    case FF_CODE_pending_waitpoint_expired: return "the waitpoint has expired";
-    case FF_CODE_missing_token: return "the waitpoint's token is required";
-    case FF_CODE_invalid_token: return "the token is not valid for this waitpoint";
-    case FF_CODE_stale_lease: return "the lease is no longer the run's current lease";
-    case FF_CODE_lease_expired: return "the worker's lease has expired";
-    case FF_CODE_lease_revoked: return "the worker's lease was revoked";
-    case FF_CODE_stream_closed: return "the stream is closed";
-    default: return NULL;
+  case FF_CODE_execution_not_terminal: return "the run has not finished";
+  case FF_CODE_execution_not_active:
+    return phase && strcmp(phase, "terminal") == 0 ? "the run has already finished"
+                                                   : "the run is not running";
+  case FF_CODE_execution_not_eligible:
+    if (strcmp(verb, "release-hold") == 0) return "the run is not on hold";
+    if (strcmp(verb, "unblock") == 0) return "the run is not blocked for this reason";
+    if (strcmp(verb, "call") == 0) return "the run's status does not allow this operation";
+    return "the run must be queued and ready to start";
+  case FF_CODE_execution_not_suspended: return "the run is not suspended";
+  case FF_CODE_already_suspended: return "the run is already suspended";
+  case FF_CODE_not_runnable: return "the run is not waiting to start";
+  case FF_CODE_deps_not_satisfied: return "the run is still waiting for its dependencies";
+  case FF_CODE_not_blocked_by_deps: return "the run is not waiting for dependencies";
+  case FF_CODE_target_not_signalable: return "the run cannot receive a signal now";
+  case FF_CODE_waitpoint_not_found: return "the waitpoint does not exist";
+  case FF_CODE_waitpoint_closed: return "the waitpoint no longer accepts signals";
+  case FF_CODE_pending_waitpoint_expired: return "the waitpoint has expired";
+  case FF_CODE_missing_token: return "the waitpoint's token is required";
+  case FF_CODE_invalid_token: return "the token is not valid for this waitpoint";
+  case FF_CODE_stale_lease: return "the lease is no longer the run's current lease";
+  case FF_CODE_lease_expired: return "the worker's lease has expired";
+  case FF_CODE_lease_revoked: return "the worker's lease was revoked";
+  case FF_CODE_stream_closed: return "the stream is closed";
+  default: return NULL;
   }
 }
 
@@ -78,57 +78,56 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
   if (code == FF_CODE_replay_not_allowed && reason && strcmp(reason, "completed") != 0)
     return "check the plan with `ff retry RUN --dry-run`, and use --force to retry the run anyway";
   switch (code) {
-    case FF_CODE_timeout:
-      if (!strstr(error->detail, "no response within") || strstr(error->detail, "last error"))
-        return NULL;
-      return "the server is slow, or its store is unavailable; run `ff doctor` for the cause";
-    case FF_CODE_transport:
-      if (!cli_store_is_database(cli) || ff_error_context_get(error, "shard")) return NULL;
-      return "the store is unavailable; check that the database is running and reachable, and that "
-             "its URL is correct";
-    case FF_CODE_store_busy:
-      if (cli->verb && strcmp(cli->verb->name, "move") == 0) return NULL;
-      return "another process owns this SQLite file and is not sharing it. Stop that process, or "
-             "use "
-             "a different --url. Read-only commands such as get, list and wait still work";
-    case FF_CODE_store_read_only:
-      return "the file is read-only. Check its permissions, and check that --url does not include "
-             "?mode=ro";
-    case FF_CODE_max_replays_exhausted: return "use `ff retry RUN --force` to retry the run anyway";
-    case FF_CODE_store_full:
-      return "free some space in the store. No acknowledged work has been lost";
-    case FF_CODE_schema_too_new:
-      return "this store was written by a newer version of ff. Upgrade ff to use it";
-    case FF_CODE_requires_dev_mode:
-      return "this store can lose acknowledged work. Set FF_DEV_MODE=1 to use it anyway";
-    case FF_CODE_execution_not_found:
-      return "check that --url points to the store that the run was submitted to. A run ID looks "
-             "like 7.550e8400-e29b-41d4-a716-446655440000";
-    case FF_CODE_handle_from_other_backend:
-      return "the handle belongs to another store. Check that --url points to the store where the "
-             "run was claimed";
-    case FF_CODE_execution_not_terminal:
-      return "only finished runs can be retried. Use `ff get RUN` to check the state";
-    case FF_CODE_execution_not_eligible: return "use `ff why RUN` to see the run's status";
-    case FF_CODE_invalid_blocking_reason:
-      return "use `ff why RUN` to see what is blocking the run. If the run is on hold, use `ff "
-             "release-hold RUN`";
-    case FF_CODE_duplicate_run:
-      if (!cli->verb || strcmp(cli->verb->name, "submit") != 0) return NULL;
-      return strstr(error->detail, "on_conflict") ? "pass --on-conflict replace" : NULL;
-    case FF_CODE_lane_not_accepting:
-      return "run `ff queues resume QUEUE` to make the queue accept new runs";
-    case FF_CODE_unauthorized:
-      if (strstr(error->detail, "lacks the scope"))
-        return "the token is valid. Add this scope to it, or use a token that has the scope";
-      if (strstr(error->detail, "FF_API_TOKEN")) return NULL;
-      if (access(SERVICE_SETTINGS, F_OK) == 0)
-        return "set FF_API_TOKEN; the service's token is in " SERVICE_SETTINGS;
-      return "set FF_API_TOKEN to a token for this server, or use a profile (see `ff help "
-             "profiles`)";
-    case FF_CODE_config:
-      return error->field[0] ? "check --url and the other options (see `ff help options`)" : NULL;
-    default: return NULL;
+  case FF_CODE_timeout:
+    if (!strstr(error->detail, "no response within") || strstr(error->detail, "last error"))
+      return NULL;
+    return "the server is slow, or its store is unavailable; run `ff doctor` for the cause";
+  case FF_CODE_transport:
+    if (!cli_store_is_database(cli) || ff_error_context_get(error, "shard")) return NULL;
+    return "the store is unavailable; check that the database is running and reachable, and that "
+           "its URL is correct";
+  case FF_CODE_store_busy:
+    if (cli->verb && strcmp(cli->verb->name, "move") == 0) return NULL;
+    return "another process owns this SQLite file and is not sharing it. Stop that process, or use "
+           "a different --url. Read-only commands such as get, list and wait still work";
+  case FF_CODE_store_read_only:
+    return "the file is read-only. Check its permissions, and check that --url does not include "
+           "?mode=ro";
+  case FF_CODE_max_replays_exhausted:
+    return "use `ff retry RUN --force` to retry the run anyway";
+  case FF_CODE_store_full:
+    return "free some space in the store. No acknowledged work has been lost";
+  case FF_CODE_schema_too_new:
+    return "this store was written by a newer version of ff. Upgrade ff to use it";
+  case FF_CODE_requires_dev_mode:
+    return "this store can lose acknowledged work. Set FF_DEV_MODE=1 to use it anyway";
+  case FF_CODE_execution_not_found:
+    return "check that --url points to the store that the run was submitted to. A run ID looks "
+           "like 7.550e8400-e29b-41d4-a716-446655440000";
+  case FF_CODE_handle_from_other_backend:
+    return "the handle belongs to another store. Check that --url points to the store where the "
+           "run was claimed";
+  case FF_CODE_execution_not_terminal:
+    return "only finished runs can be retried. Use `ff get RUN` to check the state";
+  case FF_CODE_execution_not_eligible: return "use `ff why RUN` to see the run's status";
+  case FF_CODE_invalid_blocking_reason:
+    return "use `ff why RUN` to see what is blocking the run. If the run is on hold, use `ff "
+           "release-hold RUN`";
+  case FF_CODE_duplicate_run:
+    if (!cli->verb || strcmp(cli->verb->name, "submit") != 0) return NULL;
+    return strstr(error->detail, "on_conflict") ? "pass --on-conflict replace" : NULL;
+  case FF_CODE_lane_not_accepting:
+    return "run `ff queues resume QUEUE` to make the queue accept new runs";
+  case FF_CODE_unauthorized:
+    if (strstr(error->detail, "lacks the scope"))
+      return "the token is valid. Add this scope to it, or use a token that has the scope";
+    if (strstr(error->detail, "FF_API_TOKEN")) return NULL;
+    if (access(SERVICE_SETTINGS, F_OK) == 0)
+      return "set FF_API_TOKEN; the service's token is in " SERVICE_SETTINGS;
+    return "set FF_API_TOKEN to a token for this server, or use a profile (see `ff help profiles`)";
+  case FF_CODE_config:
+    return error->field[0] ? "check --url and the other options (see `ff help options`)" : NULL;
+  default: return NULL;
   }
 }
 
@@ -205,8 +204,8 @@ static void print_replay(const struct cli *cli, const char *id, const struct ff_
 
 static void print_failed_steps(const struct cli *cli, const char *id, unsigned long count) {
   char quoted[300], shown[FF_ID_MAX];
-  fprintf(stderr, "    To repeat only %lu failed or undone step%s:\n", count,
-          count == 1 ? "" : "s");
+  fprintf(stderr, "    To repeat only %lu failed or undone step%s:\n",
+          count, count == 1 ? "" : "s");
   fprintf(stderr, "    ff %s ", cli->verb->name);
   print_clean(cli_quoted(cli_id(id, shown), quoted, sizeof quoted));
   fputs(" --failed-steps\n", stderr);

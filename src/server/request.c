@@ -118,8 +118,8 @@ static bool is_preflight(struct connection *c, const struct http_head *h) {
   const struct ff_strs *origins = o->cors_origins;
   const char *origin = c->request.origin, *methods = "GET,POST,PUT,PATCH,DELETE";
   struct ff_str asked = http_header(h, "access-control-request-headers", NULL);
-  struct ff_str headers = ff_text(auth_is_on(o->auth) ? "content-type,authorization," PAGES_SEND
-                                                      : "content-type," PAGES_SEND);
+  struct ff_str headers = ff_text(
+      auth_is_on(o->auth) ? "content-type,authorization," PAGES_SEND : "content-type," PAGES_SEND);
   char extra[600] = "";
   if (!origins || !origins->count || c->request.route == ROUTE_METRICS) return false;
   if (!text_equal_c(h->method, "OPTIONS") || !http_header(h, "origin", NULL).ptr) return false;
@@ -243,7 +243,7 @@ static bool judge_token(struct connection *c, const struct http_head *h) {
     return true;
   }
   if (r->route == ROUTE_HEALTH || r->route == ROUTE_READY) return true;
-  if (r->route == ROUTE_CONSOLE) return true;  /* it asks for the token itself */
+  if (r->route == ROUTE_CONSOLE) return true; /* it asks for the token itself */
   if (r->endpoint && r->by_token) return true; /* the engine verifies the run token */
   struct denial denial = identity_authenticate(c, h);
   r->by_token = denial.status == 401 && !http_header(h, "authorization", NULL).ptr && r->op &&

@@ -81,7 +81,7 @@ static const struct rule rules[] = {
     {"list_schedules.cursor", CHOICE, 0, NULL, 0},
     {"list_schedules.task", TEXT, 256, NULL, 0},
     {"list_schedules.omit", CHOICE, 0, "dynamic", 0},
-    {"put_schedule.dynamic", ANY, 0, NULL, 0},  /* dynamic_schedules.ff */
+    {"put_schedule.dynamic", ANY, 0, NULL, 0}, /* dynamic_schedules.ff */
     {"put_schedule.start_at", ANY, 0, NULL, 0}, /* calendars.ff */
     {"put_schedule.end_at", ANY, 0, NULL, 0},
     {"retry_now.end_delay", ANY, 0, NULL, 0}, /* start_now.ff */
@@ -176,8 +176,8 @@ static const struct rule rules[] = {
     {"register_tasks.slots", ANY, 0, NULL, 0},
     {"keep_schedules", ANY, 0, NULL, 0},
     {"keep_limits", ANY, 0, NULL, 0},
-    {"renew_worker.claims", ANY, 0, NULL, 0},   /* e2e/monitoring/operating.py */
-    {"renew_worker.leases", ANY, 0, NULL, 0},   /* task_workers.ff */
+    {"renew_worker.claims", ANY, 0, NULL, 0}, /* e2e/monitoring/operating.py */
+    {"renew_worker.leases", ANY, 0, NULL, 0}, /* task_workers.ff */
     {"renew_worker.stopping", ANY, 0, NULL, 0}, /* worker_rules.ff */
     {"retire_worker.crashed", ANY, 0, NULL, 0},
     {"retire_worker.frozen", ANY, 0, NULL, 0}, /* these six: e2e/workers/step_lifecycle.py */
@@ -646,7 +646,8 @@ static void set_list(const struct bad_world *world, const struct ff_operation *o
   memcpy(at, &list, sizeof list);
 }
 
-static const struct ff_waitpoint_binding good_binding = {{UUID("cf"), 36}, {"k", 1}, false};
+static const struct ff_waitpoint_binding good_binding = {
+    {UUID("cf"), 36}, {"k", 1}, false};
 static const struct ff_waitpoint_bindings good_bindings = {&good_binding, 1};
 
 static const struct ff_waitpoint_spec good_spec = {.matcher = {"go", 2}};

@@ -154,8 +154,7 @@ static void attack_execution_id(const struct attack *a) {
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
     literal_refused(a, bad[i].text, FF_CODE_invalid_input, bad[i].cause);
   if (strcmp(a->field->name, "cursor") == 0) return; /* absent and empty: from the start */
-  if (strcmp(a->target->op->name, "read_waitpoint_token") !=
-      0) /* absent: of any in the partition */
+  if (strcmp(a->target->op->name, "read_waitpoint_token") != 0) /* absent: of any in the partition */
     literal_refused(a, NULL, FF_CODE_invalid_input, "MissingTag");
   literal_refused(a, "", FF_CODE_invalid_input, "MissingTag");
   attack_bytes_of_text(a, FF_CODE_invalid_input);
@@ -198,16 +197,9 @@ static void attack_partition(const struct attack *a) {
 
 /* Some operations look the lane up when none is given. */
 static bool lane_is_optional(const struct target *t) {
-  static const char *const operations[] = {"create_execution",
-                                           "submit",
-                                           "start_child",
-                                           "put_schedule",
-                                           "change_priority",
-                                           "block_route",
-                                           "block_execution_for_admission",
-                                           "trim_retention",
-                                           "query_executions",
-                                           "count_runs"};
+  static const char *const operations[] = {
+      "create_execution", "submit", "start_child", "put_schedule", "change_priority", "block_route",
+      "block_execution_for_admission", "trim_retention", "query_executions", "count_runs"};
   for (size_t i = 0; i < ARRAY_LEN(operations); i++)
     if (strcmp(t->op->name, operations[i]) == 0) return true;
   return false;
@@ -559,8 +551,10 @@ static void attack_members(struct target *t, const char *owner, const struct ff_
   for (uint32_t i = 0; i < s->field_count; i++) {
     const struct ff_field *f = &s->fields[i];
     void *at = (uint8_t *)values + f->offset;
-    if (f->type == FF_FIELD_STRUCT) attack_members(t, f->name, f->fields, at);
-    else attack_member(&(struct attack){t, rule_of(owner, f->name), f, at});
+    if (f->type == FF_FIELD_STRUCT)
+      attack_members(t, f->name, f->fields, at);
+    else
+      attack_member(&(struct attack){t, rule_of(owner, f->name), f, at});
   }
 }
 

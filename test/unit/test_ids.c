@@ -28,8 +28,9 @@ static void assert_refused(enum ff_rc rc, const char *field, const char *cause) 
 
 static void execution_id_round_trips_id4_id5(void **state) {
   (void)state;
-  static const char *const same[] = {"{fp:0}:" UUID,   "{fp:7}:" UUID,    "{fp:42}:" UUID,
-                                     "{fp:255}:" UUID, "{fp:9999}:" UUID, "{fp:65535}:" UUID};
+  static const char *const same[] = {"{fp:0}:" UUID, "{fp:7}:" UUID, "{fp:42}:" UUID,
+                                     "{fp:255}:" UUID,
+                                     "{fp:9999}:" UUID, "{fp:65535}:" UUID};
   for (size_t i = 0; i < ARRAY_LEN(same); i++) {
     struct exec_id id;
     struct ff_id text;
@@ -43,9 +44,8 @@ static void execution_id_is_normalised_id5(void **state) {
   (void)state;
   struct exec_id a, b, c;
   struct ff_id text;
-  assert_int_equal(
-      exec_id_parse(TEXT_LIT("{fp:7}:550E8400-E29B-41D4-A716-446655440000"), "e", 256, &a, NULL),
-      0);
+  assert_int_equal(exec_id_parse(TEXT_LIT("{fp:7}:550E8400-E29B-41D4-A716-446655440000"), "e", 256,
+                                 &a, NULL), 0);
   assert_int_equal(exec_id_parse(TEXT_LIT("{fp:7}:" UUID), "e", 256, &b, NULL), 0);
   assert_int_equal(exec_id_parse(TEXT_LIT("{fp:8}:" UUID), "e", 256, &c, NULL), 0);
   assert_true(exec_id_equal(a, b));
@@ -77,33 +77,20 @@ static void execution_id_without_braces(void **state) {
 static void execution_id_causes_in_order_id4(void **state) {
   (void)state;
   static const char *const vectors[][2] = {
-      {"", "MissingTag"},
-      {UUID, "MissingTag"},
-      {"fp:7:" UUID, "MissingTag"},
+      {"", "MissingTag"}, {UUID, "MissingTag"}, {"fp:7:" UUID, "MissingTag"},
       {"{fp:7}" UUID, "MissingTag"},
-      {"{b:7}:" UUID, "MissingTag"},
-      {"{FP:7}:" UUID, "MissingTag"},
+      {"{b:7}:" UUID, "MissingTag"}, {"{FP:7}:" UUID, "MissingTag"},
       {" {fp:7}:" UUID, "MissingTag"},
-      {"{fp:", "MissingTag"},
-      {"{fp:7}", "MissingTag"},
-      {"{fp:7", "MissingTag"},
-      {"{fp:}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:+7}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:-7}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:07}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:00}:" UUID, "InvalidPartitionIndex"},
-      {"{fp: 7}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:65536}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:100000}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:7x}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:1}2}:" UUID, "InvalidPartitionIndex"},
-      {"{fp:x}:bad", "InvalidPartitionIndex"},
-      {"{fp:7}:", "InvalidUuid"},
+      {"{fp:", "MissingTag"}, {"{fp:7}", "MissingTag"}, {"{fp:7", "MissingTag"},
+      {"{fp:}:" UUID, "InvalidPartitionIndex"}, {"{fp:+7}:" UUID, "InvalidPartitionIndex"},
+      {"{fp:-7}:" UUID, "InvalidPartitionIndex"}, {"{fp:07}:" UUID, "InvalidPartitionIndex"},
+      {"{fp:00}:" UUID, "InvalidPartitionIndex"}, {"{fp: 7}:" UUID, "InvalidPartitionIndex"},
+      {"{fp:65536}:" UUID, "InvalidPartitionIndex"}, {"{fp:100000}:" UUID, "InvalidPartitionIndex"},
+      {"{fp:7x}:" UUID, "InvalidPartitionIndex"}, {"{fp:1}2}:" UUID, "InvalidPartitionIndex"},
+      {"{fp:x}:bad", "InvalidPartitionIndex"}, {"{fp:7}:", "InvalidUuid"},
       {"{fp:7}:bad", "InvalidUuid"},
-      {"{fp:7}:" UUID " ", "InvalidUuid"},
-      {"{fp:7}: " UUID, "InvalidUuid"},
-      {"{fp:7}:550e8400e29b41d4a716446655440000", "InvalidUuid"},
-      {"{fp:999}:bad", "InvalidUuid"}};
+      {"{fp:7}:" UUID " ", "InvalidUuid"}, {"{fp:7}: " UUID, "InvalidUuid"},
+      {"{fp:7}:550e8400e29b41d4a716446655440000", "InvalidUuid"}, {"{fp:999}:bad", "InvalidUuid"}};
   for (size_t i = 0; i < ARRAY_LEN(vectors); i++) {
     struct exec_id id;
     enum ff_rc rc = exec_id_parse(ff_text(vectors[i][0]), "execution_id", 256, &id, &error);
@@ -166,33 +153,23 @@ static void partition_keys_pt9(void **state) {
   assert_int_equal(n, 42);
   assert_int_equal(partition_parse(TEXT_LIT("{fp:0}"), "partition", 256, &n, &error), FF_OK);
   static const char *const vectors[][2] = {
-      {"", "MissingBraces"},
-      {"{", "MissingBraces"},
-      {"}", "MissingBraces"},
+      {"", "MissingBraces"}, {"{", "MissingBraces"}, {"}", "MissingBraces"},
       {"fp:42", "MissingBraces"},
-      {"{fp:42", "MissingBraces"},
-      {"fp:42}", "MissingBraces"},
-      {" {fp:42}", "MissingBraces"},
-      {"{}", "MalformedBody"},
-      {"{fp42}", "MalformedBody"},
-      {"{fp:4:2}", "MalformedBody"},
-      {"{zz:1:2}", "MalformedBody"},
-      {"{zz:42}", "UnknownFamilyPrefix(zz)"},
-      {"{:42}", "UnknownFamilyPrefix()"},
-      {"{FP:42}", "UnknownFamilyPrefix(FP)"},
-      {"{zz:bad}", "UnknownFamilyPrefix(zz)"},
-      {"{fp:}", "InvalidIndex()"},
+      {"{fp:42", "MissingBraces"}, {"fp:42}", "MissingBraces"}, {" {fp:42}", "MissingBraces"},
+      {"{}", "MalformedBody"}, {"{fp42}", "MalformedBody"}, {"{fp:4:2}", "MalformedBody"},
+      {"{zz:1:2}", "MalformedBody"}, {"{zz:42}", "UnknownFamilyPrefix(zz)"},
+      {"{:42}", "UnknownFamilyPrefix()"}, {"{FP:42}", "UnknownFamilyPrefix(FP)"},
+      {"{zz:bad}", "UnknownFamilyPrefix(zz)"}, {"{fp:}", "InvalidIndex()"},
       {"{fp:x}", "InvalidIndex(x)"},
-      {"{fp:-1}", "InvalidIndex(-1)"},
-      {"{fp:042}", "InvalidIndex(042)"},
+      {"{fp:-1}", "InvalidIndex(-1)"}, {"{fp:042}", "InvalidIndex(042)"},
       {"{fp:65536}", "InvalidIndex(65536)"},
-      {"{b:x}", "InvalidIndex(x)"},
-      {"{b:3}", "UnexpectedFamily(b)"},
+      {"{b:x}", "InvalidIndex(x)"}, {"{b:3}", "UnexpectedFamily(b)"},
       {"{q:3}", "UnexpectedFamily(q)"},
       {"{fp:256}", "partition index 256 out of range (num_flow_partitions=256)"}};
   for (size_t i = 0; i < ARRAY_LEN(vectors); i++)
     assert_refused(partition_parse(ff_text(vectors[i][0]), "partition", 256, &n, &error),
-                   "partition", vectors[i][1]);
+                   "partition",
+                   vectors[i][1]);
   assert_int_equal(n, 0);
 }
 
@@ -230,20 +207,13 @@ static void worker_ids_id11(void **state) {
   static const struct {
     struct ff_str id;
     const char *cause;
-  } bad[] = {{{"", 0}, "Empty"},
-             {{NULL, 0}, "Empty"},
-             {{"a b", 3}, "WhiteSpace(1)"},
-             {{"a\n", 2}, "WhiteSpace(1)"},
-             {{"\t", 1}, "WhiteSpace(0)"},
+  } bad[] = {{{"", 0}, "Empty"}, {{NULL, 0}, "Empty"}, {{"a b", 3}, "WhiteSpace(1)"},
+             {{"a\n", 2}, "WhiteSpace(1)"}, {{"\t", 1}, "WhiteSpace(0)"},
              {{"a\0", 2}, "ControlCharacter(1)"},
-             {{"\x1b[", 2}, "ControlCharacter(0)"},
-             {{"a\x7f", 2}, "ControlCharacter(1)"},
-             {{"a\xc2\x85", 3}, "WhiteSpace(1)"},
-             {{"\xc2\xa0", 2}, "WhiteSpace(0)"},
-             {{"a\xe2\x80\xa8", 4}, "WhiteSpace(1)"},
-             {{"\xe3\x80\x80", 3}, "WhiteSpace(0)"},
-             {{"\xc2\x9f", 2}, "ControlCharacter(0)"},
-             {{"ab\xff", 3}, "InvalidUtf8(2)"}};
+             {{"\x1b[", 2}, "ControlCharacter(0)"}, {{"a\x7f", 2}, "ControlCharacter(1)"},
+             {{"a\xc2\x85", 3}, "WhiteSpace(1)"}, {{"\xc2\xa0", 2}, "WhiteSpace(0)"},
+             {{"a\xe2\x80\xa8", 4}, "WhiteSpace(1)"}, {{"\xe3\x80\x80", 3}, "WhiteSpace(0)"},
+             {{"\xc2\x9f", 2}, "ControlCharacter(0)"}, {{"ab\xff", 3}, "InvalidUtf8(2)"}};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
     assert_refused(worker_id_check(bad[i].id, "worker_id", &error), "worker_id", bad[i].cause);
   assert_refused(worker_id_check(text_of(long_id, 257), "worker_id", &error), "worker_id",
@@ -268,11 +238,11 @@ static void free_text_lm34(void **state) {
 
 static void tag_keys_rc35(void **state) {
   (void)state;
-  static const char *const good[] = {
-      "a.b", "cairn.session_id", "a1_.x", "a._", "a.0", "a.b.c", "a.b.", "a.b..c"};
-  static const char *const bad[] = {"",     "a",          "a.",    ".a",    "a..b",  "A.b",
-                                    "a.B",  "1a.b",       "_a.b",  "a b.c", "a-b.c", "a.b c",
-                                    "a.b-", "a.\xc3\xa9", "a.b\n", ".",     "a.-"};
+  static const char *const good[] = {"a.b", "cairn.session_id", "a1_.x", "a._", "a.0", "a.b.c",
+                                     "a.b.", "a.b..c"};
+  static const char *const bad[] = {"", "a", "a.", ".a", "a..b", "A.b", "a.B", "1a.b", "_a.b",
+                                    "a b.c", "a-b.c",
+                                    "a.b c", "a.b-", "a.\xc3\xa9", "a.b\n", ".", "a.-"};
   for (size_t i = 0; i < ARRAY_LEN(good); i++) assert_true(tag_key_valid(ff_text(good[i])));
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) assert_false(tag_key_valid(ff_text(bad[i])));
   assert_false(tag_key_valid((struct ff_str){0}));
@@ -363,19 +333,11 @@ static void capability_limits_ca2_ca8(void **state) {
 
 static void capability_match_ca3_ca4(void **state) {
   (void)state;
-  static const char *const vectors[][3] = {{"", "", ""},
-                                           {"a", "", ""},
-                                           {"", "a", "a"},
-                                           {"a,b,c", "a,c", ""},
-                                           {"a,c", "a,b,c", "b"},
-                                           {"a", "b,c", "b,c"},
-                                           {"b", "a,b,c", "a,c"},
-                                           {"gpu-large", "gpu", "gpu"},
-                                           {"gpu", "gpu-large", "gpu-large"},
-                                           {"GPU", "gpu", "gpu"},
-                                           {"a,b,c,d", "d", ""},
-                                           {"a,b", "a,b,b1", "b1"},
-                                           {"z", "a,b", "a,b"}};
+  static const char *const vectors[][3] = {
+      {"", "", ""}, {"a", "", ""}, {"", "a", "a"}, {"a,b,c", "a,c", ""}, {"a,c", "a,b,c", "b"},
+      {"a", "b,c", "b,c"}, {"b", "a,b,c", "a,c"}, {"gpu-large", "gpu", "gpu"},
+      {"gpu", "gpu-large", "gpu-large"},
+      {"GPU", "gpu", "gpu"}, {"a,b,c,d", "d", ""}, {"a,b", "a,b,b1", "b1"}, {"z", "a,b", "a,b"}};
   struct arena arena;
   arena_init(&arena);
   for (size_t i = 0; i < ARRAY_LEN(vectors); i++) {

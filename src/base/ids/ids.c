@@ -175,7 +175,8 @@ uint16_t partition_of_uuid(struct uuid u, uint32_t partitions) {
   "a worker ID must be 1 to 256 bytes of UTF-8 without spaces or control characters"
 
 enum ff_rc lane_check(struct ff_str lane, const char *field, struct ff_error *e) {
-  if (lane.len == 0) return error_field(e, FF_CODE_invalid_input, field, "Empty: " LANE_ALLOWED);
+  if (lane.len == 0)
+    return error_field(e, FF_CODE_invalid_input, field, "Empty: " LANE_ALLOWED);
   if (lane.len > LANE_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, field, "TooLong(%zu): " LANE_ALLOWED, lane.len);
   size_t i = 0;
@@ -193,7 +194,8 @@ static bool is_white_space(uint32_t c) {
 }
 
 enum ff_rc worker_id_check(struct ff_str id, const char *field, struct ff_error *e) {
-  if (id.len == 0) return error_field(e, FF_CODE_invalid_input, field, "Empty: " WORKER_ALLOWED);
+  if (id.len == 0)
+    return error_field(e, FF_CODE_invalid_input, field, "Empty: " WORKER_ALLOWED);
   if (id.len > WORKER_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, field, "TooLong(%zu): " WORKER_ALLOWED, id.len);
   for (size_t i = 0; i < id.len;) {

@@ -24,8 +24,8 @@ enum { ANSWER_MIN_MS = 1000, ANSWER_MAX_MS = 30000 };
 enum { TABLES_PATIENCE_MS = 1000, TABLES_PAUSE_MS = 20 };
 
 bool cli_store_is_memory(const struct cli *cli) {
-  return cli->url &&
-         (strncmp(cli->url, "memory:", 7) == 0 || strncmp(cli->url, "sqlite::memory:", 15) == 0);
+  return cli->url && (strncmp(cli->url, "memory:", 7) == 0 ||
+                      strncmp(cli->url, "sqlite::memory:", 15) == 0);
 }
 
 bool cli_store_path(const struct cli *cli, char *out, size_t out_size) {
@@ -277,9 +277,9 @@ bool cli_open_silently(struct cli *cli, enum cli_access access) {
   struct ff_error error;
   char path[4096] = "";
   bool file = cli_store_path(cli, path, sizeof(path)); /* else it is a server */
-  return (file && access == CLI_WATCH  ? open_read_only(cli, path, &error)
-          : cli_store_is_database(cli) ? open_database(cli, &error)
-                                       : open_reader(cli, path, &error)) == FF_OK;
+  return (file && access == CLI_WATCH ? open_read_only(cli, path, &error)
+          : cli_store_is_database(cli)          ? open_database(cli, &error)
+                                      : open_reader(cli, path, &error)) == FF_OK;
 }
 
 /* Who reads beside the owner sees what was just acknowledged a moment later (doc/reference/stores.md). */

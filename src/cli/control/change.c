@@ -54,8 +54,8 @@ void cli_change_await_turn(struct change *change, size_t index) {
 }
 
 /* One line of a table, or the operation's result as JSON. */
-void cli_change_print(struct change *change, const char *operation, size_t index, const char *now,
-                      const void *result) {
+void cli_change_print(struct change *change, const char *operation, size_t index,
+                      const char *now, const void *result) {
   cli_change_await_turn(change, index);
   if (change->cli->format == CLI_TABLE)
     printf("%s  %s\n", cli_id(cli_change_id(change, index), (char[FF_ID_MAX]){0}), now);
@@ -130,7 +130,8 @@ static enum ff_rc apply_block(struct change *change, size_t index, struct ff_err
   enum ff_rc rc = ff_block_execution_for_admission(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   if (result.outcome == FF_outcome_rejected) rc = refuse(error, result.message);
-  else cli_change_print(change, "block_execution_for_admission", index, change->waits_for, &result);
+  else
+    cli_change_print(change, "block_execution_for_admission", index, change->waits_for, &result);
   ff_clear(&result);
   return rc;
 }
@@ -287,8 +288,8 @@ static enum ff_rc look_again(struct change *change, const char *execution_id, bo
   args.execution_id = ff_text(execution_id);
   enum ff_rc rc = ff_read_execution_state(change->cli->engine, &args, &now, error);
   if (rc != FF_OK) return rc;
-  *moved =
-      now.outcome == FF_outcome_none || !cli_select_has_state(&change->selection, now.public_state);
+  *moved = now.outcome == FF_outcome_none ||
+           !cli_select_has_state(&change->selection, now.public_state);
   ff_clear(&now);
   if (*moved || change->apply == apply_cancel) return rc; /* which checks the status itself */
   return cli_select_lost_status(change->cli, &change->selection, execution_id, moved, error);
@@ -434,9 +435,8 @@ static bool find_undismissed(void *user, const struct ff_execution *execution) {
   struct change *change = user;
   (void)execution;
   if (!change->selection.details || change->selection.details->dismissed) return true;
-  cli_note(change->cli,
-           "ff: note: the filter also matches failed runs, which a bulk retry would "
-           "restart; to prevent that, run `ff dismiss` with the same filter");
+  cli_note(change->cli, "ff: note: the filter also matches failed runs, which a bulk retry would "
+                        "restart; to prevent that, run `ff dismiss` with the same filter");
   return false;
 }
 
@@ -628,12 +628,10 @@ const struct cli_verb cli_verb_priority = {
     .name = "priority",
     .summary = "change the priority of queued runs",
     .usage = "priority RUN... N | --stdin N | FILTER N [--dry-run]",
-    .examples =
-        "ff priority RUN 100\n"
-        "ff priority --queue images --tag customer=acme 100 --yes",
-    .notes =
-        "N is from 0 to 9000, and runs with a higher priority start first. You can\n"
-        "change the priority only while a run is waiting for a worker." BULK_NOTES,
+    .examples = "ff priority RUN 100\n"
+                "ff priority --queue images --tag customer=acme 100 --yes",
+    .notes = "N is from 0 to 9000, and runs with a higher priority start first. You can\n"
+             "change the priority only while a run is waiting for a worker." BULK_NOTES,
     .options = options,
     .run = run_priority,
 };
@@ -651,9 +649,8 @@ const struct cli_verb cli_verb_hold = {
     .name = "hold",
     .summary = "stop queued runs from starting until you release them",
     .usage = "hold RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
-    .examples =
-        "ff hold RUN --reason 'bad input'\n"
-        "ff hold --queue images --tag customer=acme",
+    .examples = "ff hold RUN --reason 'bad input'\n"
+                "ff hold --queue images --tag customer=acme",
     .notes = "Workers cannot claim a held run. Use `ff release-hold` to release it." BULK_NOTES,
     .options = cancel_options,
     .run = run_hold,
@@ -693,13 +690,11 @@ const struct cli_verb cli_verb_block = {
     .name = "block",
     .summary = "block runs until a worker, budget or quota is available",
     .usage = "block RUN... | --stdin | FILTER [--for WHAT] [--reason TEXT] [--dry-run]",
-    .examples =
-        "ff block RUN --reason 'no model'\n"
-        "ff block --queue images --for quota",
-    .notes =
-        "The engine removes the block automatically when a capable worker registers, or\n"
-        "when no budget or quota limits the run. To stop a run from starting until you\n"
-        "release it, use `ff hold`." BULK_NOTES,
+    .examples = "ff block RUN --reason 'no model'\n"
+                "ff block --queue images --for quota",
+    .notes = "The engine removes the block automatically when a capable worker registers, or\n"
+             "when no budget or quota limits the run. To stop a run from starting until you\n"
+             "release it, use `ff hold`." BULK_NOTES,
     .options = block_options,
     .run = run_block,
 };
@@ -718,9 +713,8 @@ const struct cli_verb cli_verb_unblock = {
     .summary = "return blocked runs to their queue",
     .usage = "unblock RUN... | --stdin | FILTER [--dry-run]",
     .examples = "ff unblock RUN",
-    .notes =
-        "Budgets and quotas still apply when a worker claims the run. To release a run\n"
-        "that was held with `ff hold`, use `ff release-hold`." BULK_NOTES,
+    .notes = "Budgets and quotas still apply when a worker claims the run. To release a run\n"
+             "that was held with `ff hold`, use `ff release-hold`." BULK_NOTES,
     .options = options,
     .run = run_unblock,
 };
@@ -739,9 +733,8 @@ const struct cli_verb cli_verb_revoke = {
     .summary = "take running runs away from their workers",
     .usage = "revoke RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
     .examples = "ff revoke RUN",
-    .notes =
-        "Revokes the lease of each run, so that another worker can claim it. Any later\n"
-        "call that the previous worker makes for that run is rejected." BULK_NOTES,
+    .notes = "Revokes the lease of each run, so that another worker can claim it. Any later\n"
+             "call that the previous worker makes for that run is rejected." BULK_NOTES,
     .options = cancel_options,
     .run = run_revoke,
 };
@@ -760,9 +753,8 @@ const struct cli_verb cli_verb_resume = {
     .summary = "resume suspended runs without waiting for their signals",
     .usage = "resume RUN... | --stdin | FILTER [--dry-run]",
     .examples = "ff resume RUN",
-    .notes =
-        "Applies to runs in the suspended state. To resume a paused queue, use\n"
-        "`ff queues resume`." BULK_NOTES,
+    .notes = "Applies to runs in the suspended state. To resume a paused queue, use\n"
+             "`ff queues resume`." BULK_NOTES,
     .options = options,
     .run = run_resume,
 };

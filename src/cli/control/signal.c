@@ -116,10 +116,7 @@ static bool show_suspended(struct cli *cli, struct cli_list *list, struct cli_ta
     cli_line(run.execution.execution_kind, task, sizeof task);
     ff_clear(&run);
   }
-  const char *cells[] = {key,
-                         task,
-                         id,
-                         cli_line(cli_reason(entry->reason), reason, sizeof reason),
+  const char *cells[] = {key, task, id, cli_line(cli_reason(entry->reason), reason, sizeof reason),
                          cli_time_text(entry->suspended_since, since),
                          entry->timeout_at ? cli_time_text(entry->timeout_at, until) : NULL};
   cli_table_add(table, cells);
@@ -194,10 +191,9 @@ const struct cli_verb cli_verb_suspended = {
     .summary = "list the runs that are waiting for a signal or an approval",
     .usage = "suspended",
     .examples = "ff suspended\nff suspended -o jsonl",
-    .notes =
-        "`ff list --status awaiting_signal,awaiting_approval` selects such runs too. The\n"
-        "low-level state `suspended` covers only runs that wait at a waitpoint. With a\n"
-        "limited token, only `ff list` shows those runs.",
+    .notes = "`ff list --status awaiting_signal,awaiting_approval` selects such runs too. The\n"
+             "low-level state `suspended` covers only runs that wait at a waitpoint. With a\n"
+             "limited token, only `ff list` shows those runs.",
     .run = run_suspended,
     .watches = true,
 };
@@ -242,8 +238,9 @@ static void split_source(const char *source, struct ff_deliver_signal_args *args
   if (colon) args->source_identity = ff_text(colon + 1);
 }
 
-static int send_signal(struct cli *cli, const char *id, const char *name, const struct sending *s,
-                       const struct target *target, const char *token, struct ff_bytes payload) {
+static int send_signal(struct cli *cli, const char *id, const char *name,
+                       const struct sending *s, const struct target *target, const char *token,
+                       struct ff_bytes payload) {
   struct ff_deliver_signal_args args = FF_ARGS(deliver_signal);
   struct ff_deliver_signal_result sent;
   struct ff_error error;
@@ -304,7 +301,8 @@ static bool is_for_step(struct cli *cli, const char *id, const char *name,
   return !suspended && cli_step_waits_for(cli, id, name);
 }
 
-static int run_sending(struct cli *cli, const char *id, const char *name, const struct sending *s) {
+static int run_sending(struct cli *cli, const char *id, const char *name,
+                       const struct sending *s) {
   struct target target = {0};
   char token[512], *line = NULL, *payload = NULL;
   size_t size = 0;
@@ -350,15 +348,13 @@ const struct cli_verb cli_verb_signal = {
     .name = "signal",
     .summary = "deliver a signal to a run that is waiting for it",
     .usage = "signal RUN NAME [OPTIONS]",
-    .examples =
-        "ff signal RUN paid --payload '{\"eur\":7}'\n"
-        "ff signal RUN ok --token-file - < token",
-    .notes =
-        "The signal goes to the waitpoint that the run is suspended on, or to the step\n"
-        "that is waiting for NAME, such as `ff receive` or task.signal in Python. To send\n"
-        "a signal before a step waits for it, use `ff send`.\n"
-        "\n"
-        "Without --token-file, ff reads the waitpoint's token from the store.",
+    .examples = "ff signal RUN paid --payload '{\"eur\":7}'\n"
+                "ff signal RUN ok --token-file - < token",
+    .notes = "The signal goes to the waitpoint that the run is suspended on, or to the step\n"
+             "that is waiting for NAME, such as `ff receive` or task.signal in Python. To send\n"
+             "a signal before a step waits for it, use `ff send`.\n"
+             "\n"
+             "Without --token-file, ff reads the waitpoint's token from the store.",
     .options = signal_options,
     .run = run_signal,
 };
@@ -431,9 +427,8 @@ const struct cli_verb cli_verb_token = {
     .summary = "list the waitpoints of a run, or print a waitpoint's token",
     .usage = "token RUN [WAITPOINT]",
     .examples = "ff token RUN",
-    .notes =
-        "A token authorizes its holder to signal that waitpoint. Treat it as a secret,\n"
-        "and don't write it to logs.",
+    .notes = "A token authorizes its holder to signal that waitpoint. Treat it as a secret,\n"
+             "and don't write it to logs.",
     .run = run_token,
 };
 
@@ -537,8 +532,8 @@ static int change_secret(struct cli *cli, const struct cli_args *args, const cha
   if (code == CLI_OK) code = cli_open(cli, CLI_WRITE);
   const char *secret = given ? given : made;
   if (code == CLI_OK)
-    code =
-        rotates ? rotate(cli, args->words[1], secret, grace_ms) : seed(cli, args->words[1], secret);
+    code = rotates ? rotate(cli, args->words[1], secret, grace_ms)
+                   : seed(cli, args->words[1], secret);
   if (given) explicit_bzero(given, strlen(given));
   explicit_bzero(made, sizeof(made));
   free(given);
@@ -570,20 +565,17 @@ static int run_secret(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_secret = {
     .name = "secret",
     .summary = "list, rotate or seed the keys that sign waitpoint tokens",
-    .usage =
-        "secret kids\n"
-        "       ff secret rotate KID [--grace DURATION] [--secret-file FILE]\n"
-        "       ff secret seed KID --secret-file FILE",
-    .examples =
-        "ff secret kids\n"
-        "ff secret rotate 2026-11 --grace 2d\n"
-        "ff secret seed k1 --secret-file - < secret.hex",
-    .notes =
-        "KID is a key ID, the name that you give to a secret. `kids` lists the key IDs\n"
-        "in use, `rotate` switches to a new secret, and `seed` sets the first secret.\n"
-        "\n"
-        "Without --secret-file, `rotate` generates a random secret. ff never prints a\n"
-        "secret.",
+    .usage = "secret kids\n"
+             "       ff secret rotate KID [--grace DURATION] [--secret-file FILE]\n"
+             "       ff secret seed KID --secret-file FILE",
+    .examples = "ff secret kids\n"
+                "ff secret rotate 2026-11 --grace 2d\n"
+                "ff secret seed k1 --secret-file - < secret.hex",
+    .notes = "KID is a key ID, the name that you give to a secret. `kids` lists the key IDs\n"
+             "in use, `rotate` switches to a new secret, and `seed` sets the first secret.\n"
+             "\n"
+             "Without --secret-file, `rotate` generates a random secret. ff never prints a\n"
+             "secret.",
     .options = secret_options,
     .words = "kids rotate seed",
     .run = run_secret,

@@ -55,7 +55,8 @@ static const struct cli_option options[] = {
     [WAIT] = {"wait", 'w', NULL, "wait for the run to finish and print its result"},
     [ON_CONFLICT] = {"on-conflict", 0, "ACTION",
                      "if a run has the key: use_existing, replace or reject"},
-    [UNIQUE_UNTIL] = {"unique-until", 0, "UNTIL", "started, finished, resolved or a duration"},
+    [UNIQUE_UNTIL] = {"unique-until", 0, "UNTIL",
+                      "started, finished, resolved or a duration"},
     [DEBOUNCE] = {"debounce", 0, "DURATION", "start when submissions with the key pause this long"},
     [MAX_WAIT] = {"max-wait", 0, "DURATION", "longest delay that --debounce can cause"},
     [START_AT] = {"start-at", 0, "WHEN", "the same as --delay"},
@@ -187,10 +188,8 @@ static int apply_expires(struct cli *cli, struct submission *s) {
   int64_t value = 0;
   bool is_duration = cli_parse_duration(s->expires + (*s->expires == '+'), &value);
   if (is_duration ? value <= 0 : !cli_parse_time(s->expires, &value))
-    return cli_usage(cli,
-                     "--expires expects a positive duration or a time such as 10m or "
-                     "2027-03-28T01:00:00Z, got '%s'",
-                     s->expires);
+    return cli_usage(cli, "--expires expects a positive duration or a time such as 10m or "
+                          "2027-03-28T01:00:00Z, got '%s'", s->expires);
   if (!is_duration && value <= s->args.delay_until)
     return cli_usage(cli, "--expires must be after the start time, got '%s'", s->expires);
   const char *blanks = " \t\r\n", *given = s->args.policy.len ? s->policy : "{}";
@@ -304,13 +303,11 @@ static int take_words(struct cli *cli, struct submission *s, const struct cli_ar
     return cli_usage(
         cli, "--flow cannot be combined with --id, because the run ID is derived from the flow");
   if ((s->limit_count || s->share.ptr) && s->args.execution_id.ptr)
-    return cli_usage(cli,
-                     "--limit and --share cannot be combined with --id; set limits and share "
-                     "in --policy instead");
+    return cli_usage(cli, "--limit and --share cannot be combined with --id; set limits and share "
+                          "in --policy instead");
   if (s->has_unique && (s->args.execution_id.ptr || !s->args.idempotency_key.len))
-    return cli_usage(cli,
-                     "--on-conflict, --unique-until, --debounce and --max-wait need --key, "
-                     "and cannot be combined with --id");
+    return cli_usage(cli, "--on-conflict, --unique-until, --debounce and --max-wait need --key, "
+                          "and cannot be combined with --id");
   s->args.execution_kind = ff_text(args->words[0]);
   return input ? take_option(cli, s, PAYLOAD, args->words[1]) : CLI_OK;
 }
@@ -342,38 +339,36 @@ const struct cli_verb cli_verb_submit = {
     .name = "submit",
     .summary = "submit a run of a task and print its ID",
     .usage = "submit TASK [DATA] [OPTIONS]",
-    .examples =
-        "ff submit resize '{\"id\":7}'\n"
-        "ff submit import --payload @rows.csv --key import-2025-11-21\n"
-        "ff submit reindex '{\"doc\":7}' --key doc-7 --debounce 30s --max-wait 5m\n"
-        "ff submit send-code '{\"user\":7}' --expires 5m\n"
-        "ff submit report --delay 10m --policy '{\"retry_policy\":{\"max_retries\":5}}'",
-    .notes =
-        "DATA is the run's input, the same as --payload. Without --queue, the run goes\n"
-        "to the workers that handle TASK.\n"
-        "\n"
-        "A failed attempt is not retried unless the run has a retry policy. A policy is\n"
-        "a JSON object, described in doc/reference/policies.md:\n"
-        "\n"
-        "  {\"retry_policy\": {\"max_retries\": 5},\n"
-        "   \"timeout_policy\": {\"attempt_timeout_ms\": 60000},\n"
-        "   \"routing_requirements\": {\"required_capabilities\": [\"gpu\"]}}\n"
-        "\n"
-        "--key makes submitting idempotent. If you submit the same task with the same\n"
-        "key again, in any queue, ff prints the ID of the first run. With --flow or\n"
-        "--id, the key is shared by all tasks in the partition of that ID.\n"
-        "\n"
-        "--on-conflict replace cancels the unfinished run that has the key and submits\n"
-        "a new one, and reject fails with duplicate_run. --unique-until releases the key\n"
-        "when the run has started or finished, or a duration after it was submitted.\n"
-        "With resolved, a failed run holds the key until it is dismissed or deleted.\n"
-        "\n"
-        "With --debounce, each submission replaces the run's input and restarts its\n"
-        "delay, until the run starts. The next submission then creates a new run.\n"
-        "\n"
-        "WHEN is a duration from now (10s), milliseconds since the Unix epoch\n"
-        "(@1700000000000) or an RFC 3339 time (2027-03-28T01:00:00Z). The duration of\n"
-        "--expires counts from when the run is due.",
+    .examples = "ff submit resize '{\"id\":7}'\n"
+                "ff submit import --payload @rows.csv --key import-2025-11-21\n"
+                "ff submit reindex '{\"doc\":7}' --key doc-7 --debounce 30s --max-wait 5m\n"
+                "ff submit send-code '{\"user\":7}' --expires 5m\n"
+                "ff submit report --delay 10m --policy '{\"retry_policy\":{\"max_retries\":5}}'",
+    .notes = "DATA is the run's input, the same as --payload. Without --queue, the run goes\n"
+             "to the workers that handle TASK.\n"
+             "\n"
+             "A failed attempt is not retried unless the run has a retry policy. A policy is\n"
+             "a JSON object, described in doc/reference/policies.md:\n"
+             "\n"
+             "  {\"retry_policy\": {\"max_retries\": 5},\n"
+             "   \"timeout_policy\": {\"attempt_timeout_ms\": 60000},\n"
+             "   \"routing_requirements\": {\"required_capabilities\": [\"gpu\"]}}\n"
+             "\n"
+             "--key makes submitting idempotent. If you submit the same task with the same\n"
+             "key again, in any queue, ff prints the ID of the first run. With --flow or\n"
+             "--id, the key is shared by all tasks in the partition of that ID.\n"
+             "\n"
+             "--on-conflict replace cancels the unfinished run that has the key and submits\n"
+             "a new one, and reject fails with duplicate_run. --unique-until releases the key\n"
+             "when the run has started or finished, or a duration after it was submitted.\n"
+             "With resolved, a failed run holds the key until it is dismissed or deleted.\n"
+             "\n"
+             "With --debounce, each submission replaces the run's input and restarts its\n"
+             "delay, until the run starts. The next submission then creates a new run.\n"
+             "\n"
+             "WHEN is a duration from now (10s), milliseconds since the Unix epoch\n"
+             "(@1700000000000) or an RFC 3339 time (2027-03-28T01:00:00Z). The duration of\n"
+             "--expires counts from when the run is due.",
     .options = options,
     .run = run,
 };

@@ -26,17 +26,17 @@ enum { WATCH_MS = 500, LEVEL_MAX = 40, NOT_BEGUN = FF_public_state_COUNT };
 struct row {
   struct ff_str name, needs; /* needs: names with a space between them */
   size_t needs_room;
-  struct ff_str kind; /* of a member without a name */
+  struct ff_str kind;        /* of a member without a name */
   size_t members, ended, active, failed;
-  uint8_t state;      /* enum ff_public_state, or NOT_BEGUN */
-  const char *status; /* set only for people */
+  uint8_t state;        /* enum ff_public_state, or NOT_BEGUN */
+  const char *status;   /* set only for people */
   int64_t started, completed;
-  struct ff_id id; /* of the member that says most: one that failed, asks, or runs */
+  struct ff_id id;      /* of the member that says most: one that failed, asks, or runs */
   char detail[320];
-  int level;      /* -1: not known yet */
-  int deepest;    /* while it is found out: the level below the deepest need so far, */
-  size_t need_at; /* and where in `needs` the next one begins */
-  size_t place;   /* in the order of the file */
+  int level;            /* -1: not known yet */
+  int deepest;          /* while it is found out: the level below the deepest need so far, */
+  size_t need_at;       /* and where in `needs` the next one begins */
+  size_t place;         /* in the order of the file */
 };
 
 struct graph {
@@ -46,8 +46,8 @@ struct graph {
   uint32_t *places; /* 1 + the index of a row, by the hash of its name; a power of 2 */
   size_t place_count;
   char store[240]; /* " --url …" when that was given: hints need it, too */
-  bool unnamed;    /* some have no names: edges say what they need */
-  int64_t until;   /* so long the store is waited for; monotonic ms, 0 = not */
+  bool unnamed; /* some have no names: edges say what they need */
+  int64_t until; /* so long the store is waited for; monotonic ms, 0 = not */
 };
 
 static struct ff_str keep(struct graph *g, struct ff_str text) {
@@ -107,15 +107,15 @@ static void graph_fini(struct graph *g) {
 /* The member people want to hear of first stands for all. */
 static int weight(uint8_t state) {
   switch (state) {
-    case FF_public_state_failed:
-    case FF_public_state_expired: return 6;
-    case FF_public_state_suspended: return 5;
-    case FF_public_state_active: return 4;
-    case FF_public_state_cancelled: return 3;
-    case FF_public_state_completed: return 1;
-    case FF_public_state_skipped: return 1;
-    case NOT_BEGUN: return 0;
-    default: return 2;
+  case FF_public_state_failed:
+  case FF_public_state_expired: return 6;
+  case FF_public_state_suspended: return 5;
+  case FF_public_state_active: return 4;
+  case FF_public_state_cancelled: return 3;
+  case FF_public_state_completed: return 1;
+  case FF_public_state_skipped: return 1;
+  case NOT_BEGUN: return 0;
+  default: return 2;
   }
 }
 
@@ -247,8 +247,8 @@ static void print_table(const struct graph *g) {
     const struct row *row = &g->rows[i];
     char name[300], kind[64], state[80], span[32] = "";
     int indent = row->level < LEVEL_MAX ? row->level * 2 : LEVEL_MAX * 2;
-    int used =
-        snprintf(name, sizeof(name), "%*s%.*s", indent, "", (int)row->name.len, row->name.ptr);
+    int used = snprintf(name, sizeof(name), "%*s%.*s", indent, "", (int)row->name.len,
+                        row->name.ptr);
     if (row->kind.len)
       snprintf(name + used, sizeof(name) - (size_t)used, " %s",
                cli_line(row->kind, kind, sizeof(kind)));
@@ -276,7 +276,8 @@ static void print_json(const struct graph *g, const char *flow_id, const char *s
     print_text("name", row->name);
     print_text("needs", row->needs);
     printf(",\"state\":\"%s\",\"members\":%zu,\"ended\":%zu,\"active\":%zu,\"failed\":%zu",
-           row->state == NOT_BEGUN ? "not_begun" : ff_word(FF_WORD_public_state, row->state),
+           row->state == NOT_BEGUN ? "not_begun"
+                                              : ff_word(FF_WORD_public_state, row->state),
            row->members, row->ended, row->active, row->failed);
     printf(",\"started_at\":%" PRId64 ",\"completed_at\":%" PRId64 ",\"execution_id\":\"%s\"",
            row->started, row->completed, row->id.text);
@@ -305,8 +306,8 @@ static void print_dot(const struct graph *g) {
   for (size_t i = 0; i < g->count; i++) {
     const struct row *row = &g->rows[i];
     char label[400], state[80], text[300];
-    int used = snprintf(label, sizeof label, "%s",
-                        cli_line(row->kind.len ? row->kind : row->name, text, sizeof text));
+    int used = snprintf(label, sizeof label, "%s", cli_line(row->kind.len ? row->kind : row->name,
+                                                            text, sizeof text));
     if (row->members > 1)
       used += snprintf(label + used, sizeof label - (size_t)used, " x%zu", row->members);
     if (row->state != NOT_BEGUN)
@@ -521,7 +522,8 @@ static const char *state_of_file(const struct ff_flow *flow) {
 }
 
 /* One look; *over when nothing will change any more. until: how long to wait for a store that is away, 0 = not. */
-static int show_once(struct cli *cli, const char *flow_id, bool redraw, int64_t until, bool *over) {
+static int show_once(struct cli *cli, const char *flow_id, bool redraw, int64_t until,
+                     bool *over) {
   struct ff_describe_flow_args args = FF_ARGS(describe_flow);
   struct ff_describe_flow_result found;
   struct ff_error error = {0};
@@ -557,8 +559,8 @@ int cli_flow_show(struct cli *cli, const char *flow_id, bool watch) {
   for (;;) {
     int code = show_once(cli, flow_id, redraw, watch ? until : 0, &over);
     if (code != CLI_OK || !watch || over) return code;
-    if (cli_monotonic_ms() >= until)
-      return cli_error(CLI_UNREACHABLE, "timeout: the flow has not finished yet");
+    if (cli_monotonic_ms() >= until) return cli_error(CLI_UNREACHABLE,
+                                                      "timeout: the flow has not finished yet");
     cli_sleep_ms(WATCH_MS);
   }
 }

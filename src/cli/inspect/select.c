@@ -177,7 +177,9 @@ static bool needs_details(const struct ff_query_executions_args *args) {
          args->error_type.ptr || args->throttled_by.ptr || args->search.ptr;
 }
 
-void cli_select_fini(struct cli_selection *selection) { *selection = (struct cli_selection){0}; }
+void cli_select_fini(struct cli_selection *selection) {
+  *selection = (struct cli_selection){0};
+}
 
 /* A walk under way. */
 struct walk {
@@ -188,10 +190,10 @@ struct walk {
   void *user;
   int64_t left;
   char *cursor;
-  int64_t note_at;     /* monotonic ms, when people hear that it goes on */
-  int64_t until;       /* monotonic ms; INT64_MAX = to the end */
+  int64_t note_at; /* monotonic ms, when people hear that it goes on */
+  int64_t until;   /* monotonic ms; INT64_MAX = to the end */
   int64_t until_found; /* the same while there is nothing to show */
-  bool stopped;        /* before its end, because of that */
+  bool stopped;    /* before its end, because of that */
   bool ignores_arrivals;
   bool has_noted_search;
 };

@@ -306,9 +306,8 @@ const struct cli_verb cli_verb_wait = {
     .summary = "wait for runs to finish",
     .usage = "wait RUN... [--timeout DURATION]",
     .examples = "ff wait RUN --timeout 30s && echo completed",
-    .notes =
-        "Exits with 0 if every run completed, 6 if a run finished in another state, 5\n"
-        "on timeout, and 3 if a run does not exist.",
+    .notes = "Exits with 0 if every run completed, 6 if a run finished in another state, 5\n"
+             "on timeout, and 3 if a run does not exist.",
     .run = run_wait,
 };
 
@@ -340,12 +339,11 @@ const struct cli_verb cli_verb_result = {
     .summary = "print the result of a run",
     .usage = "result RUN [--out FILE] [--raw]",
     .examples = "ff result RUN > result.bin",
-    .notes =
-        "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
-        "than colors are removed unless you pass --raw.\n"
-        "\n"
-        "-o json prints an object that has the result as base64, and also as a string\n"
-        "if it is text. Exits with 3 if the run has no result.",
+    .notes = "A pipe or file receives the exact bytes. On a terminal, escape sequences other\n"
+             "than colors are removed unless you pass --raw.\n"
+             "\n"
+             "-o json prints an object that has the result as base64, and also as a string\n"
+             "if it is text. Exits with 3 if the run has no result.",
     .options = result_options,
     .run = run_result,
 };

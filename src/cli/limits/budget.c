@@ -120,14 +120,16 @@ static const char *usage_line(const struct ff_budget_amounts *usage,
   return line;
 }
 
-static int answer_charge(struct cli *cli, const char *operation, const void *result, const char *id,
-                         uint8_t outcome, struct ff_str dimension, uint64_t usage, uint64_t limit) {
+static int answer_charge(struct cli *cli, const char *operation, const void *result,
+                         const char *id, uint8_t outcome, struct ff_str dimension, uint64_t usage,
+                         uint64_t limit) {
   char text[300], name[140];
   bool breach = outcome == FF_outcome_hard_breach, soft = outcome == FF_outcome_soft_breach;
   if (breach || soft)
     snprintf(text, sizeof(text), "%s: %s %" PRIu64 "/%" PRIu64, ff_word(FF_WORD_outcome, outcome),
              cli_line(dimension, name, sizeof(name)), usage, limit);
-  else snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, outcome));
+  else
+    snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, outcome));
   cli_print_outcome(cli, operation, result, id, text);
   return breach ? CLI_REFUSED : CLI_OK;
 }
@@ -343,28 +345,25 @@ static int run_budget(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_budget = {
     .name = "budget",
     .summary = "manage budgets that cap usage, such as tokens or cost",
-    .usage =
-        "budget list\n"
-        "       ff budget create ID [--limit NAME=HARD[:SOFT]]... [OPTIONS]\n"
-        "       ff budget raise ID --limit NAME=HARD[:SOFT]...\n"
-        "       ff budget get|reset|delete ID\n"
-        "       ff budget usage ID NAME=N... [--key KEY]\n"
-        "       ff budget spend ID RUN NAME=N... [--key KEY]\n"
-        "       ff budget release ID RUN\n"
-        "       ff budget spent RUN",
-    .examples =
-        "ff budget create 11111111-1111-4111-8111-111111111111 "
-        "--limit tokens=1000000 --every 1d\n"
-        "ff budget get 11111111-1111-4111-8111-111111111111\n"
-        "ff budget raise 11111111-1111-4111-8111-111111111111 --limit tokens=2000000\n"
-        "ff submit chat --policy "
-        "'{\"budget_ids\":[\"11111111-1111-4111-8111-111111111111\"]}'",
-    .notes =
-        "When a budget is exhausted, workers cannot claim the runs that use it until\n"
-        "you reset the budget or raise its limits.\n"
-        "\n"
-        "`usage` charges a budget. `spend` charges it for a specific run, and `release`\n"
-        "reverses that run's charges. `spent` shows what a run was charged.",
+    .usage = "budget list\n"
+             "       ff budget create ID [--limit NAME=HARD[:SOFT]]... [OPTIONS]\n"
+             "       ff budget raise ID --limit NAME=HARD[:SOFT]...\n"
+             "       ff budget get|reset|delete ID\n"
+             "       ff budget usage ID NAME=N... [--key KEY]\n"
+             "       ff budget spend ID RUN NAME=N... [--key KEY]\n"
+             "       ff budget release ID RUN\n"
+             "       ff budget spent RUN",
+    .examples = "ff budget create 11111111-1111-4111-8111-111111111111 "
+                "--limit tokens=1000000 --every 1d\n"
+                "ff budget get 11111111-1111-4111-8111-111111111111\n"
+                "ff budget raise 11111111-1111-4111-8111-111111111111 --limit tokens=2000000\n"
+                "ff submit chat --policy "
+                "'{\"budget_ids\":[\"11111111-1111-4111-8111-111111111111\"]}'",
+    .notes = "When a budget is exhausted, workers cannot claim the runs that use it until\n"
+             "you reset the budget or raise its limits.\n"
+             "\n"
+             "`usage` charges a budget. `spend` charges it for a specific run, and `release`\n"
+             "reverses that run's charges. `spent` shows what a run was charged.",
     .options = options,
     .words = "list get create raise reset delete usage spend release spent",
     .run = run_budget,

@@ -48,8 +48,9 @@ static int create(const struct cli_request *r) {
   call.max_requests_per_window = (uint64_t)w->rate;
   call.max_concurrent = (uint64_t)w->concurrent;
   call.jitter_ms = (uint64_t)w->jitter_ms;
-  struct cli_reply reply = {"already exists and was not changed; use `ff quota set` to change it",
-                            FF_outcome_created, "created"};
+  struct cli_reply reply = {
+      "already exists and was not changed; use `ff quota set` to change it",
+      FF_outcome_created, "created"};
   return cli_apply(r->cli, "create_quota_policy", &call, r->words[0], reply);
 }
 
@@ -113,7 +114,8 @@ static int admit(const struct cli_request *r) {
   if (result.outcome == FF_outcome_rate_exceeded)
     snprintf(text, sizeof(text), "rate_exceeded: retry in %s",
              cli_span_text((int64_t)result.retry_after_ms, span));
-  else snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, result.outcome));
+  else
+    snprintf(text, sizeof(text), "%s", ff_word(FF_WORD_outcome, result.outcome));
   cli_print_outcome(r->cli, "check_admission", &result, r->words[1], text);
   ff_clear(&result);
   return admitted ? CLI_OK : CLI_REFUSED;
@@ -148,10 +150,14 @@ static int list(const struct cli_request *r) {
 }
 
 static const struct cli_subcommand subcommands[] = {
-    {"list", 0, CLI_READ, list},        {"get", 1, CLI_READ, get},
-    {"create", 1, CLI_WRITE, create},   {"set", 1, CLI_WRITE, set},
-    {"delete", 1, CLI_WRITE, delete},   {"admit", 2, CLI_WRITE, admit},
-    {"release", 2, CLI_WRITE, release}, {NULL},
+    {"list", 0, CLI_READ, list},
+    {"get", 1, CLI_READ, get},
+    {"create", 1, CLI_WRITE, create},
+    {"set", 1, CLI_WRITE, set},
+    {"delete", 1, CLI_WRITE, delete},
+    {"admit", 2, CLI_WRITE, admit},
+    {"release", 2, CLI_WRITE, release},
+    {NULL},
 };
 
 static int parse_option(struct cli *cli, void *wishes, int option, const char *value) {
@@ -181,23 +187,20 @@ static int run_quota(struct cli *cli, int argc, char **argv) {
 const struct cli_verb cli_verb_quota = {
     .name = "quota",
     .summary = "manage quotas on start rate and concurrency",
-    .usage =
-        "quota list\n"
-        "       ff quota create|set ID [--rate N] [--window DURATION] [--concurrent N]\n"
-        "       ff quota get|delete ID\n"
-        "       ff quota admit|release ID RUN",
-    .examples =
-        "ff quota create 22222222-2222-4222-8222-222222222222 --concurrent 4\n"
-        "ff quota create 33333333-3333-4333-8333-333333333333 --rate 100 --window 1m\n"
-        "ff quota set 22222222-2222-4222-8222-222222222222 --concurrent 8\n"
-        "ff submit chat --policy "
-        "'{\"quota_policy_id\":\"22222222-2222-4222-8222-222222222222\"}'",
-    .notes =
-        "`quota set` replaces the whole definition, so any limit that you leave out is\n"
-        "removed.\n"
-        "\n"
-        "Quotas are checked automatically when a worker claims a run. You need `admit`\n"
-        "and `release` only if you use an external scheduler.",
+    .usage = "quota list\n"
+             "       ff quota create|set ID [--rate N] [--window DURATION] [--concurrent N]\n"
+             "       ff quota get|delete ID\n"
+             "       ff quota admit|release ID RUN",
+    .examples = "ff quota create 22222222-2222-4222-8222-222222222222 --concurrent 4\n"
+                "ff quota create 33333333-3333-4333-8333-333333333333 --rate 100 --window 1m\n"
+                "ff quota set 22222222-2222-4222-8222-222222222222 --concurrent 8\n"
+                "ff submit chat --policy "
+                "'{\"quota_policy_id\":\"22222222-2222-4222-8222-222222222222\"}'",
+    .notes = "`quota set` replaces the whole definition, so any limit that you leave out is\n"
+             "removed.\n"
+             "\n"
+             "Quotas are checked automatically when a worker claims a run. You need `admit`\n"
+             "and `release` only if you use an external scheduler.",
     .options = options,
     .words = "list get create set delete admit release",
     .run = run_quota,

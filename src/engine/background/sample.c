@@ -31,9 +31,9 @@ struct sample {
   struct gauge_sweep sweep;
   bool no_room; /* the store does not know its own: it is not asked again */
   int64_t next_others;
-  uint64_t batches; /* engine.counts.batches at the last page */
-  uint32_t part;    /* what it looks at: `parts` */
-  char cursor[640]; /* in that part, as are */
+  uint64_t batches;          /* engine.counts.batches at the last page */
+  uint32_t part;        /* what it looks at: `parts` */
+  char cursor[640];     /* in that part, as are */
   struct owing_flow last_owing;
   uint64_t found;
   struct arena arena, position; /* of `ranges`, and of the key in the last of them */
@@ -214,8 +214,9 @@ static enum ff_rc read_executions(struct engine *e, struct sample *s, struct are
   return FF_OK;
 }
 
-static enum ff_rc (*const parts[])(struct engine *, struct sample *, struct arena *, bool *more) = {
-    read_workers, read_cancels, read_room, read_events, read_lanes, read_executions};
+static enum ff_rc (*const parts[])(struct engine *, struct sample *, struct arena *,
+                                   bool *more) = {read_workers, read_cancels, read_room,
+                                                  read_events, read_lanes, read_executions};
 
 /* ---- when ---- */
 

@@ -88,24 +88,21 @@ static enum ff_rc check_store(struct doctor *d, struct ff_error *error) {
   double used = (double)use.used / MIB, limit = (double)use.limit / MIB;
   d->is_unsafe |= use.unsafe[0] != '\0';
   if (use.eviction[0])
-    SAY(d, fail,
-        "maxmemory-policy is now %s, which lets the server delete runs when memory is "
-        "low; set it to noeviction",
-        use.eviction);
+    SAY(d, fail, "maxmemory-policy is now %s, which lets the server delete runs when memory is "
+        "low; set it to noeviction", use.eviction);
   else if (use.unsafe[0]) SAY(d, fail, "accepts no writes: %s", use.unsafe);
   else if (use.limit && use.used > use.limit)
     SAY(d, fail,
-        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s, %s", used,
-        limit, use.setting, TRIM_ADVICE);
+        "memory is full (%.1f of %.1f MiB used), so the store rejects new runs; raise %s, %s",
+        used, limit, use.setting, TRIM_ADVICE);
   else if (use.is_full) SAY(d, fail, "accepts no writes: %s", use.refuses);
   else if (use.limit && used > NEARLY_FULL * limit)
     SAY(d, warn,
         "memory is nearly full (%.1f of %.1f MiB used), and a full store rejects new runs; raise "
         "%s, %s",
         used, limit, use.setting, TRIM_ADVICE);
-  else if (use.refuses || use.waits)
-    SAY(d, warn, "responds in %lld ms, but accepts no writes: %s", took_ms,
-        use.refuses ? use.refuses : use.waits);
+  else if (use.refuses || use.waits) SAY(d, warn, "responds in %lld ms, but accepts no writes: %s",
+                                         took_ms, use.refuses ? use.refuses : use.waits);
   else if (use.risk) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.risk);
   else if (use.slowdown[0]) SAY(d, warn, "responds in %lld ms, but %s", took_ms, use.slowdown);
   else SAY(d, ok, "responds in %lld ms", took_ms);
@@ -116,13 +113,11 @@ static enum ff_rc check_durability(struct doctor *d, struct ff_error *error) {
   const char *durability = d->e->store->traits.durability, *remedy = d->e->store->traits.remedy;
   (void)error;
   if (d->is_unsafe)
-    SAY(d, fail,
-        "the database can now lose acknowledged work, so writes have stopped until you "
+    SAY(d, fail, "the database can now lose acknowledged work, so writes have stopped until you "
         "correct its settings");
   else if (strncmp(durability, "fsync", 5) == 0) SAY(d, ok, "%s", durability);
-  else
-    SAY(d, warn, "%s: acknowledged work can be lost%s%s", durability, remedy ? "; " : "",
-        remedy ? remedy : "");
+  else SAY(d, warn, "%s: acknowledged work can be lost%s%s", durability, remedy ? "; " : "",
+           remedy ? remedy : "");
   return FF_OK;
 }
 
@@ -154,15 +149,17 @@ static struct ff_str last_step(const struct doctor *d, bool *recent) {
 
 /* As the answers of this moment have shown it. */
 static enum ff_rc check_clock(struct doctor *d, struct ff_error *error) {
-  int64_t ahead =
-      d->e->store->time.given ? 0 : store_now(d->e) + store_clock_ahead(d->e) - clock_wall_ms();
+  int64_t ahead = d->e->store->time.given
+                      ? 0
+                      : store_now(d->e) + store_clock_ahead(d->e) - clock_wall_ms();
   long long apart = ahead < 0 ? -ahead : ahead;
   const char *where = ahead < 0 ? "behind" : "ahead of";
   bool recent;
   struct ff_str step = last_step(d, &recent);
   (void)error;
-  SAY(d, ok, "the store's clock is %lld ms %s this machine's" TEXT_FMT, apart, where,
-      TEXT_ARG(step));
+  SAY(d, ok,
+      "the store's clock is %lld ms %s this machine's"
+      TEXT_FMT, apart, where, TEXT_ARG(step));
   if (apart > SKEW_MS || recent) d->check->status = FF_check_status_warn;
   return FF_OK;
 }
@@ -229,13 +226,15 @@ static enum ff_rc check_scanners(struct doctor *d, struct ff_error *error) {
   (void)error;
   if (here) late = name_scanners(d, is_late), off = name_scanners(d, is_off);
   exec_id_format(o->first_due, &id);
-  if (late.len)
-    SAY(d, fail, "these scanners are more than three intervals late: " TEXT_FMT, TEXT_ARG(late));
+  if (late.len) SAY(d, fail,
+                    "these scanners are more than three intervals late: "
+                    TEXT_FMT, TEXT_ARG(late));
   else if (o->due)
     SAY(d, warn, "runs overdue by more than a minute: %u%s, for example %s%s", o->due,
         or_more(o->due), id.text, here ? "" : "; no scanners run in this process");
-  else if (off.len)
-    SAY(d, warn, "nothing is overdue, but these scanners are disabled: " TEXT_FMT, TEXT_ARG(off));
+  else if (off.len) SAY(d, warn,
+                        "nothing is overdue, but these scanners are disabled: "
+                        TEXT_FMT, TEXT_ARG(off));
   else SAY(d, ok, "nothing is overdue%s", here ? "" : "; no scanners run in this process");
   return FF_OK;
 }
@@ -276,8 +275,7 @@ static enum ff_rc check_event_loops(struct doctor *d, struct ff_error *error) {
     const struct ff_published_event *event = &newest.events.items[i];
     if (!event->loop || event->published_at < since) continue;
     SAY(d, warn,
-        "task " TEXT_FMT " recently published \"" TEXT_FMT
-        "\" in a loop of events; see "
+        "task " TEXT_FMT " recently published \"" TEXT_FMT "\" in a loop of events; see "
         "`ff published %s`, and pause the task if the loop is a mistake",
         TEXT_ARG(event->cause_task), TEXT_ARG(event->name), event->id.text);
     break;
@@ -428,10 +426,9 @@ static void warn_of_shared_task(struct doctor *d) {
       const struct ff_str *task = first_common_name(a->tasks, b->tasks);
       if (!task) continue;
       SAY(d, warn,
-          TEXT_FMT "; the apps \"" TEXT_FMT "\" and \"" TEXT_FMT
-                   "\" both define the task \"" TEXT_FMT
-                   "\" and take each other's runs; rename one task, unless it is moving between "
-                   "the apps",
+          TEXT_FMT "; the apps \"" TEXT_FMT "\" and \"" TEXT_FMT "\" both define the task \""
+          TEXT_FMT "\" and take each other's runs; rename one task, unless it is moving between "
+          "the apps",
           TEXT_ARG(d->check->detail), TEXT_ARG(b->app), TEXT_ARG(a->app), TEXT_ARG(*task));
       return;
     }
@@ -453,8 +450,7 @@ static enum ff_rc warn_of_orphans(struct doctor *d, struct ff_error *error) {
   } while (has_next_page(d, args.cursor));
   if (orphans)
     SAY(d, warn,
-        "schedules whose task no running worker defines: %zu, for example " TEXT_FMT
-        "; if the "
+        "schedules whose task no running worker defines: %zu, for example " TEXT_FMT "; if the "
         "task was removed, delete the schedule with `ff schedule delete`",
         orphans, TEXT_ARG(first));
   return FF_OK;
@@ -505,25 +501,16 @@ static const struct check {
   const char *name;
   enum ff_rc (*look)(struct doctor *, struct ff_error *);
   bool in_each_member; /* of a sharded store */
-} checks[] = {{"store", check_store, true},
-              {"durability", check_durability, true},
-              {"schema", check_schema, true},
-              {"clock", check_clock, true},
-              {"secrets", check_secrets},
-              {"scanners", check_scanners, true},
-              {"leases", check_leases, true},
-              {"cancels", check_cancels},
-              {"lanes", check_lanes},
-              {"workers", check_workers},
-              {"limits", check_limits},
-              {"rows", check_rows},
+} checks[] = {{"store", check_store, true}, {"durability", check_durability, true},
+              {"schema", check_schema, true}, {"clock", check_clock, true},
+              {"secrets", check_secrets},   {"scanners", check_scanners, true},
+              {"leases", check_leases, true}, {"cancels", check_cancels},
+              {"lanes", check_lanes},       {"workers", check_workers},
+              {"limits", check_limits},     {"rows", check_rows},
               {"submissions", check_submissions},
-              {"zones", check_zones},
-              {"tasks", check_tasks},
-              {"events", check_events},
-              {"stuck", check_stuck},
-              {"settings", check_settings},
-              {"shards", check_shards}};
+              {"zones", check_zones},       {"tasks", check_tasks},
+              {"events", check_events},     {"stuck", check_stuck},
+              {"settings", check_settings}, {"shards", check_shards}};
 
 /* Returns false if the check could not be made. */
 static bool run_check(struct doctor *d, const struct check *check) {

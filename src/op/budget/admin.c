@@ -54,8 +54,7 @@ static enum ff_rc limits_set(struct budget_dimensions *d, struct ff_budget_limit
       return error_field(e, FF_CODE_invalid_input, "limits",
                          "too_many_dimensions: limit=%d tracked by one budget; each distinct "
                          "name, such as tokens, is a dimension, so reuse a name or use another "
-                         "budget",
-                         BUDGET_TRACKED_MAX);
+                         "budget", BUDGET_TRACKED_MAX);
     at->hard = limits.items[i].hard_limit;
     at->soft = limits.items[i].soft_limit;
     at->limited = true;
@@ -278,13 +277,15 @@ static enum ff_rc limits_run(struct tx *tx, const void *args, const void *prep, 
     for (uint32_t i = 0; i < d.count; i++) {
       if (!d.items[i].limited) continue;
       uint64_t limit = soft ? d.items[i].soft : d.items[i].hard;
-      limits[r->limits.count++] = (struct ff_pair){
-          arena_printf(arena, "%s:" TEXT_FMT, soft ? "soft" : "hard", TEXT_ARG(d.items[i].name)),
-          number(arena, limit)};
+      limits[r->limits.count++] =
+          (struct ff_pair){arena_printf(arena, "%s:" TEXT_FMT, soft ? "soft" : "hard",
+                                        TEXT_ARG(d.items[i].name)),
+                           number(arena, limit)};
     }
   for (uint32_t i = 0; i < d.count; i++)
     if (d.items[i].hard)
-      usage[r->usage.count++] = (struct ff_pair){d.items[i].name, number(arena, d.items[i].usage)};
+      usage[r->usage.count++] =
+          (struct ff_pair){d.items[i].name, number(arena, d.items[i].usage)};
   r->limits.items = limits;
   r->usage.items = usage;
   return FF_OK;

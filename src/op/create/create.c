@@ -65,8 +65,7 @@ static enum ff_rc check_tags(struct ff_pairs tags, struct ff_error *e) {
   if (total > TAGS_MAX_BYTES)
     return error_field(e, FF_CODE_invalid_input, "tags",
                        "the keys and values of all tags total %zu bytes, which exceeds the limit "
-                       "of %d; remove or shorten some tags",
-                       total, TAGS_MAX_BYTES);
+                       "of %d; remove or shorten some tags", total, TAGS_MAX_BYTES);
   return FF_OK;
 }
 
@@ -82,11 +81,10 @@ enum ff_rc create_check(const struct op_config *config, enum run_origin origin,
   TRY(text_check(a->idempotency_key, "idempotency_key", NAME_MAX_BYTES, e));
   TRY(check_tags(a->tags, e));
   if (a->input_payload.len > config->max_input_payload_bytes) {
-    enum ff_rc rc =
-        error_field(e, FF_CODE_payload_too_large, "input_payload",
-                    "%zu bytes exceeds the limit of %llu; store the input elsewhere "
-                    "and pass a reference to it",
-                    a->input_payload.len, (unsigned long long)config->max_input_payload_bytes);
+    enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "input_payload",
+                                "%zu bytes exceeds the limit of %llu; store the input elsewhere "
+                                "and pass a reference to it", a->input_payload.len,
+                                (unsigned long long)config->max_input_payload_bytes);
     error_context(e, "limit_bytes", "%llu", (unsigned long long)config->max_input_payload_bytes);
     return rc;
   }
@@ -292,7 +290,8 @@ static void enter_queue(struct tx *tx, struct execution *x, int64_t delay_until)
     x->delay_until = delay_until;
     v.eligibility = FF_eligibility_state_not_eligible_until_time;
     v.blocking = FF_blocking_reason_waiting_for_delay;
-    detail = arena_printf(tx_arena(tx), "delayed until %lld", (long long)tx_clock(tx, delay_until));
+    detail = arena_printf(tx_arena(tx), "delayed until %lld",
+                          (long long)tx_clock(tx, delay_until));
   }
   execution_move(tx, x, v, detail);
 }
@@ -478,5 +477,5 @@ enum ff_rc submit_replace_options(const struct submit *s, struct execution **run
   return task_apply_again(tx, x, p, !keeps_limits, s->error);
 }
 
-const struct op_code op_code_create_execution = {sizeof(struct create_prep), create_prepare,
-                                                 create_declare, create_run};
+const struct op_code op_code_create_execution = {
+    sizeof(struct create_prep), create_prepare, create_declare, create_run};

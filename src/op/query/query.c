@@ -95,9 +95,8 @@ static enum ff_rc query_prepare(const struct op_config *config, const void *args
   if (p->by_flow) TRY(uuid_parse_field(a->flow_id, "flow_id", &p->flow.uuid, e));
   p->flow.partition = partition_of_uuid(p->flow.uuid, config->flow_partitions);
   p->rows_max = QUERY_ROWS_MAX;
-  p->limit = a->limit == 0               ? QUERY_PAGE_DEFAULT
-             : a->limit < QUERY_PAGE_MAX ? a->limit
-                                         : QUERY_PAGE_MAX;
+  p->limit =
+      a->limit == 0 ? QUERY_PAGE_DEFAULT : a->limit < QUERY_PAGE_MAX ? a->limit : QUERY_PAGE_MAX;
   p->newest_first = a->newest_first;
   return parse_start(a, config->flow_partitions, p, e);
 }

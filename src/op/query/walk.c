@@ -42,7 +42,7 @@ struct walk {
   struct read_page page;
   uint32_t rows, sure_rows; /* looked at: in all, and before the first guess */
   const struct execution *looked_at;
-  bool over, more;    /* more: behind looked_at */
+  bool over, more; /* more: behind looked_at */
   enum ff_rc guessed; /* FF_MISS: the status of a row is not known yet */
 };
 

@@ -23,7 +23,7 @@ enum {
 
 /* A signal to be delivered; texts point into the arguments or the arena. */
 struct delivery {
-  struct exec_id execution;            /* first: declare_prepared_execution */
+  struct exec_id execution; /* first: declare_prepared_execution */
   struct uuid waitpoint_id, signal_id; /* nil: one is minted */
   struct ff_str target_scope, signal_name, signal_category, source_type, source_identity;
   struct ff_str correlation_id, idempotency_key, payload_encoding;
@@ -70,7 +70,8 @@ static enum ff_rc signal_prepare(const struct op_config *config, const void *arg
   (void)arena;
   TRY(exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, &d->execution, e));
   TRY(own_uuid_parse(a->waitpoint_id, "waitpoint_id", &d->waitpoint_id, e));
-  if (text_present(a->signal_id)) TRY(own_uuid_parse(a->signal_id, "signal_id", &d->signal_id, e));
+  if (text_present(a->signal_id))
+    TRY(own_uuid_parse(a->signal_id, "signal_id", &d->signal_id, e));
   d->signal_name = a->signal_name;
   d->signal_category = or_empty(a->signal_category);
   d->source_type = or_empty(a->source_type);
@@ -89,9 +90,9 @@ static enum ff_rc signal_prepare(const struct op_config *config, const void *arg
   TRY(check_texts(d, e));
   TRY(text_check(d->idempotency_key, "idempotency_key", IDENTITY_MAX_BYTES, e));
   if (a->payload.len <= PAYLOAD_MAX_BYTES) return FF_OK;
-  enum ff_rc rc =
-      error_field(e, FF_CODE_payload_too_large, "payload", "must be at most %d bytes, got %zu",
-                  PAYLOAD_MAX_BYTES, a->payload.len);
+  enum ff_rc rc = error_field(e, FF_CODE_payload_too_large, "payload",
+                              "must be at most %d bytes, got %zu", PAYLOAD_MAX_BYTES,
+                              a->payload.len);
   error_context(e, "limit_bytes", "%d", PAYLOAD_MAX_BYTES);
   return rc;
 }
@@ -147,8 +148,10 @@ static enum ff_rc find_duplicate(struct tx *tx, const struct delivery *d, struct
   const struct signal *sent = NULL;
   if (dedups(d)) TRY(tx_get_signal_dedup(tx, &key, &entry));
   if (!uuid_is_nil(d->signal_id)) TRY(tx_get_signal(tx, &same, &sent));
-  if (entry && entry->expires_at > tx_now(tx)) *existing = entry->signal_id;
-  else if (sent) *existing = sent->signal_id;
+  if (entry && entry->expires_at > tx_now(tx))
+    *existing = entry->signal_id;
+  else if (sent)
+    *existing = sent->signal_id;
   return FF_OK;
 }
 
@@ -323,7 +326,8 @@ static enum ff_rc accept(struct tx *tx, const struct execution *read, const stru
   const struct suspension *open = NULL;
   bool active = seen->state == FF_waitpoint_state_active;
   if (active) TRY(suspension_get(tx, d->execution, &open));
-  if (active && !suspension_is_open(open)) return error_set(e, FF_CODE_target_not_signalable, NULL);
+  if (active && !suspension_is_open(open))
+    return error_set(e, FF_CODE_target_not_signalable, NULL);
   struct execution *x = tx_edit_execution(tx, read);
   struct waitpoint *w = tx_edit_waitpoint(tx, seen);
   struct suspension *s = active ? tx_edit_suspension(tx, open) : NULL;

@@ -82,8 +82,10 @@ static uint32_t lower_bound(const struct range *r, const uint8_t *key, size_t le
     return high;
   while (low < high) {
     uint32_t mid = low + (high - low) / 2;
-    if (range_order(r, r->entries[mid].key, r->entries[mid].key_len, key, len) < 0) low = mid + 1;
-    else high = mid;
+    if (range_order(r, r->entries[mid].key, r->entries[mid].key_len, key, len) < 0)
+      low = mid + 1;
+    else
+      high = mid;
   }
   return low;
 }

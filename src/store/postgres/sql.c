@@ -55,10 +55,9 @@ static void get_sql(const char *schema, enum record_kind kind, const char *lock,
                     struct buffer *out) {
   buffer_append_c(out, "SELECT k.ord,");
   if (postgres_can_omit_data(kind))
-    buffer_append_c(out,
-                    "t.\"version\",t.\"partition\",t.execution_id,"
-                    "CASE WHEN $3::bool THEN '' ELSE t.data END,"
-                    "CASE WHEN $3::bool THEN octet_length(t.data) ELSE 0 END::int8");
+    buffer_append_c(out, "t.\"version\",t.\"partition\",t.execution_id,"
+                         "CASE WHEN $3::bool THEN '' ELSE t.data END,"
+                         "CASE WHEN $3::bool THEN octet_length(t.data) ELSE 0 END::int8");
   else postgres_columns(out, kind, "t");
   buffer_append_c(out, " FROM ");
   unnest_keys(out, kind, false);
@@ -173,10 +172,9 @@ static void insert_sql(const char *schema, enum record_kind kind, struct buffer 
 void postgres_conflict_ddl(const char *schema, struct buffer *out) {
   buffer_append_c(out, "CREATE OR REPLACE FUNCTION ");
   postgres_table(out, schema, "raise_conflict", "");
-  buffer_append_c(out,
-                  "(reason text) RETURNS bool LANGUAGE plpgsql "
-                  "SET search_path=pg_catalog,pg_temp AS $$BEGIN RAISE serialization_failure "
-                  "USING MESSAGE=reason||'; FlowFabric retries automatically';END$$;\n");
+  buffer_append_c(out, "(reason text) RETURNS bool LANGUAGE plpgsql "
+                       "SET search_path=pg_catalog,pg_temp AS $$BEGIN RAISE serialization_failure "
+                       "USING MESSAGE=reason||'; FlowFabric retries automatically';END$$;\n");
 }
 
 void postgres_else_conflict(const char *schema, const char *reason, struct buffer *out) {
@@ -480,9 +478,8 @@ static void log_sql(const char *schema, struct buffer *out) {
   postgres_columns(out, RECORD_KIND_event, "t");
   buffer_append_c(out, " FROM ");
   postgres_all_events_source(schema, out);
-  buffer_append_c(out,
-                  " AS t WHERE t.event_id>$1::int8 ORDER BY t.event_id LIMIT $2::int8) t "
-                  "ON true ORDER BY t.event_id");
+  buffer_append_c(out, " AS t WHERE t.event_id>$1::int8 ORDER BY t.event_id LIMIT $2::int8) t "
+                       "ON true ORDER BY t.event_id");
 }
 
 /* COMMIT waits for standbys only if the transaction wrote to the WAL, which a row lock does. This lock
@@ -490,10 +487,9 @@ static void log_sql(const char *schema, struct buffer *out) {
 static void await_standbys_sql(const char *schema, struct buffer *out) {
   buffer_append_c(out, "SELECT 1 FROM ");
   postgres_table(out, schema, "event_mark", "");
-  buffer_append_c(out,
-                  " WHERE current_setting('synchronous_standby_names')<>'' AND "
-                  "current_setting('synchronous_commit')<>'local' "
-                  "FOR KEY SHARE");
+  buffer_append_c(out, " WHERE current_setting('synchronous_standby_names')<>'' AND "
+                       "current_setting('synchronous_commit')<>'local' "
+                       "FOR KEY SHARE");
 }
 
 static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
@@ -518,8 +514,8 @@ static void fixed_sql(const char *schema, unsigned which, struct buffer *out) {
     buffer_append_c(out, "SELECT ");
     postgres_deadline_sql(schema, 1, out);
   } else if (which == POSTGRES_CLOCK_CHECK) {
-    buffer_append_c(
-        out, "SELECT " POSTGRES_CLOCK_MS ",generation," POSTGRES_SCHEMA_IDENTITY ",changes FROM ");
+    buffer_append_c(out, "SELECT " POSTGRES_CLOCK_MS ",generation," POSTGRES_SCHEMA_IDENTITY
+                         ",changes FROM ");
     postgres_table(out, schema, "meta", "");
   } else if (postgres_reads_lines(POSTGRES_ST_FIXED(which))) {
     postgres_lines_sql(schema, which, out);

@@ -167,9 +167,9 @@ static enum ff_rc learn_more(struct sqlite_session *c, struct arena *arena,
                              struct sqlite_cover *cover, const struct record_scan *s,
                              uint32_t limit, bool *readable, struct ff_error *e) {
   struct record_scan part = {.index = s->index,
-                             .from = cover->last ? cover->last : s->from,
-                             .after = cover->last != NULL,
-                             .limit = limit};
+                            .from = cover->last ? cover->last : s->from,
+                            .after = cover->last != NULL,
+                            .limit = limit};
   TRY(sqlite_table_scan(c, arena, &part, e));
   *readable = part.unreadable_count == 0;
   if (!*readable) return FF_OK;
@@ -342,7 +342,8 @@ static enum ff_rc fetch_both(struct sqlite_session *c, struct arena *arena, stru
 
 static enum ff_rc fetch_tables(struct sqlite_session *c, struct arena *arena,
                                struct record_get *gets, uint32_t get_count,
-                               struct record_scan *scans, uint32_t scan_count, struct ff_error *e) {
+                               struct record_scan *scans, uint32_t scan_count,
+                               struct ff_error *e) {
   for (uint32_t i = 0; i < get_count; i++) TRY(sqlite_table_get(c, arena, &gets[i], e));
   for (uint32_t i = 0; i < scan_count; i++) TRY(sqlite_table_scan(c, arena, &scans[i], e));
   return FF_OK;

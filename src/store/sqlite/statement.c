@@ -209,7 +209,8 @@ static void append_scan(enum index_id index, unsigned level, bool backwards, boo
   if (level > 0) {
     unsigned first, end;
     sqlite_scan_run(index, level, &first, &end);
-    for (unsigned i = info->prefix_count; i < first; i++) append_equal(index, i, &glue, out);
+    for (unsigned i = info->prefix_count; i < first; i++)
+      append_equal(index, i, &glue, out);
     buffer_append_c(out, glue);
     append_tuple(info, first, end, false, out);
     buffer_append_char(out, info->parts[first].descending != backwards ? '<' : '>');
