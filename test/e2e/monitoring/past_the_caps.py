@@ -259,8 +259,8 @@ def approvals(server: Server) -> None:
 
 
 def event_readers(server: Server) -> None:
-    tasks = [{"name": f"on{n}", "lane_id": "on", "on": [f"event{n}"]} for n in range(1001)]
-    server.operation("register_tasks", worker_instance_id="on", liveness_ttl_ms=HOUR_MS, tasks=tasks)
+    worker = Worker(server)
+    worker.post("register", **worker.registration | {"tasks": [{"name": f"on{n}", "on": [f"e{n}"]} for n in range(1001)]})
     assert "only a sample" in checks(server)["events"]
 
 
