@@ -260,7 +260,8 @@ def approvals(server: Server) -> None:
 
 def event_readers(server: Server) -> None:
     worker = Worker(server)
-    worker.post("register", **worker.registration | {"tasks": [{"name": f"on{n}", "on": [f"e{n}"]} for n in range(1001)]})
+    tasks = [{"name": f"on{n}", "on": [f"e{n}"]} for n in range(1001)]
+    worker.post("register", **worker.registration | {"tasks": tasks})
     assert "only a sample" in checks(server)["events"]
 
 
