@@ -107,7 +107,8 @@ def get(result):  # with `get`, Celery 5.6 trips over Valkey's reply to its seco
 
 @pytest.fixture(scope="session")
 def celery_config():
-    return json.loads(os.environ["SHOP_SETTINGS"])
+    settings = json.loads(os.environ["SHOP_SETTINGS"])
+    return settings | ({} if os.environ["SHOP_LIBRARY"] == "celery" else {"broker_url": "flowfabric+memory:"})
 
 def test_the_fixtures(celery_app, celery_worker):
     @celery_app.task

@@ -21,6 +21,8 @@ class Node:
         self.store = store_of(app)
         self.accept = accepted_types(app)
         self.definitions = create_app(app.conf.broker_read_url, app.conf.broker_transport_options)
+        if app.conf.broker_read_url == app.conf.broker_write_url:  # a second in-memory store would be empty
+            self.definitions.client.place = self.store.client.place
         # Without a name, a deployment with another default queue would look like a deploy, and take over the runs.
         self.definitions.tasks.app_name = f"celery:{lane_of(app.conf.task_default_queue)}"
         # Pool processes write to the second socket which steps they are executing.
