@@ -75,11 +75,12 @@ def test_changing_a_worker(deploy: Deploy, system: str) -> None:
     shop.ledger.add("grown.released")
     assert [get(result) for result in results] == ["released"] * 3
 
-    assert "ok" in ask(shop, "rate_limit", task_name="shop.add", rate_limit="1/h")
-    first, throttled = shop.send("add", 1, 1), shop.send("add", 2, 2)
-    assert (get(first), get(shop.send("echo", 3)), throttled.state) == (2, 3, "PENDING")
-    assert "ok" in ask(shop, "rate_limit", task_name="shop.add", rate_limit=0)
-    assert [get(shop.send("add", 1, 1)) for _ in range(3)] == [2] * 3
+    # All tests share the store's limits, so no other test may limit this task.
+    assert "ok" in ask(shop, "rate_limit", task_name="shop.repeat", rate_limit="1/h")
+    first, throttled = shop.send("repeat", "a", 2), shop.send("repeat", "b", 2)
+    assert (get(first), get(shop.send("echo", 3)), throttled.state) == ("aa", 3, "PENDING")
+    assert "ok" in ask(shop, "rate_limit", task_name="shop.repeat", rate_limit=0)
+    assert [get(shop.send("repeat", "c", 2)) for _ in range(3)] == ["cc"] * 3
 
     shop.app.control.shutdown([f"w0@{shop.queue}"])
     assert (worker.wait(PATIENCE_S), unserved.state) == (0, "PENDING")
