@@ -61,11 +61,12 @@ FF_OPERATION(create_budget, .summary = "Creates a budget", .class = "composite",
 /* Replaces the limits of the listed dimensions, at least one, adds new ones (at most 64 limited in
  * all), leaves the others (BU-14 … BU-16). A raised or lifted limit of the dimension that breached
  * last ends the exhaustion by that breach. outcome updated. Errors: invalid_input,
- * budget_not_found. */
+ * budget_not_found; state_changed, if the call would replace another limit than the expected one. */
 struct ff_update_budget_limits_args {
   uint32_t size;
   struct ff_str budget_id;
   struct ff_budget_limits limits;
+  struct ff_pairs expected FF_OMIT_EMPTY; /* the hard limits of those dimensions as the caller saw them; empty = none */
 };
 struct ff_update_budget_limits_result {
   struct ff_memory *memory;

@@ -115,7 +115,8 @@ FF_OPERATION(put_schedule, .summary = "Creates or replaces a schedule", .class =
  *
  * Outcomes: updated; already_set.
  *
- * Errors: schedule_not_found, and those of put_schedule.
+ * Errors: schedule_not_found; state_changed, if the edit would replace another value than the expected one; and those of
+ * put_schedule.
  */
 struct ff_edit_schedule_args {
   uint32_t size;
@@ -128,6 +129,8 @@ struct ff_edit_schedule_args {
   bool has_jitter_ms;
   uint64_t jitter_ms;
   struct ff_str missed, overlap;
+  /* expression, zone, start_at and end_at as the caller saw them; empty = not set */
+  struct ff_pairs expected FF_OMIT_EMPTY;
 };
 struct ff_edit_schedule_result {
   struct ff_memory *memory;

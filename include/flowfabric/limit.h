@@ -97,7 +97,8 @@ struct ff_limits {
  *
  * Outcomes: updated, deleted, already_satisfied.
  *
- * Errors: limit_not_found; invalid_input (also for a bound of 0).
+ * Errors: limit_not_found; invalid_input (also for a bound of 0); state_changed, if the edit would replace another value
+ * than the expected one.
  */
 struct ff_edit_limit_args {
   uint32_t size;
@@ -108,6 +109,7 @@ struct ff_edit_limit_args {
   uint32_t open;
   struct ff_str per;
   struct ff_strs remove FF_OMIT_EMPTY; /* any of `running`, `open` and `per` */
+  struct ff_pairs expected FF_OMIT_EMPTY; /* those bounds as the caller saw them; empty = not set */
 };
 struct ff_edit_limit_result {
   struct ff_memory *memory;

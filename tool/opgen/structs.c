@@ -16,14 +16,14 @@ static const struct {
 static const struct annotation {
   const char *name, *words;
   const char *types, *applies_to; /* the field types that accept it, and their description */
-} annotations[] = {
-    {"FF_JSON", "FF_FIELD_JSON", "TEXT", "a struct ff_str"},
-    {"FF_POLICY", "FF_FIELD_POLICY", "TEXT", "a struct ff_str"},
-    {"FF_SECRET", "FF_FIELD_SECRET", "TEXT", "a struct ff_str"},
-    {"FF_ENCODED", "FF_FIELD_ENCODED", "BYTES", "a struct ff_bytes"},
-    {"FF_DURATION", "FF_FIELD_LENGTH", "I64", "an int64_t"},
-    {"FF_OMIT_EMPTY", "FF_FIELD_RARE", "LIST STRS U64 I64 BOOL", "a list, bool or 64-bit integer"},
-    {NULL, NULL, NULL, NULL}};
+} annotations[] = {{"FF_JSON", "FF_FIELD_JSON", "TEXT", "a struct ff_str"},
+                   {"FF_POLICY", "FF_FIELD_POLICY", "TEXT", "a struct ff_str"},
+                   {"FF_SECRET", "FF_FIELD_SECRET", "TEXT", "a struct ff_str"},
+                   {"FF_ENCODED", "FF_FIELD_ENCODED", "BYTES", "a struct ff_bytes"},
+                   {"FF_DURATION", "FF_FIELD_LENGTH", "I64", "an int64_t"},
+                   {"FF_OMIT_EMPTY", "FF_FIELD_RARE", "LIST STRS PAIRS U64 I64 BOOL",
+                    "a list, bool or 64-bit integer"},
+                   {NULL, NULL, NULL, NULL}};
 
 bool is_public(const struct structure *s) { return strncmp(s->name->text, "ff_", 3) == 0; }
 

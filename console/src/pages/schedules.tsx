@@ -110,6 +110,7 @@ function EditDialog({ schedule }: { schedule: Schedule }) {
     await call('edit_schedule', {
       ...identify(schedule),
       ...Object.fromEntries(edited.map((name) => [name, valueOf(name)])),
+      expected: { ...initial, start_at: `${details.data!.start_at || ''}`, end_at: `${details.data!.end_at || ''}` },
     });
     return `Saved ${schedule.name}`;
   };

@@ -9,6 +9,7 @@
 #include "engine/composite/schedule_times.h"
 #include "engine/executor/internal.h"
 #include "engine/executor/read.h"
+#include "op/edit_conflict.h"
 
 enum { ATTEMPTS_MAX = 20 };
 
@@ -59,16 +60,31 @@ static enum ff_rc merge_edit(const struct ff_edit_schedule_args *a,
   return FF_OK;
 }
 
+static enum ff_rc check_conflicts(struct arena *arena, struct ff_pairs expected,
+                                  const struct ff_put_schedule_args *before,
+                                  const struct ff_put_schedule_args *after,
+                                  struct ff_error *error) {
+  struct edited_field fields[] = {
+      {TEXT_LIT("expression"), before->expression, after->expression},
+      {TEXT_LIT("zone"), before->zone, after->zone},
+      {TEXT_LIT("start_at"), edited_number(arena, (uint64_t)before->start_at),
+       edited_number(arena, (uint64_t)after->start_at)},
+      {TEXT_LIT("end_at"), edited_number(arena, (uint64_t)before->end_at),
+       edited_number(arena, (uint64_t)after->end_at)}};
+  return edit_check_conflicts("schedule", expected, fields, ARRAY_LEN(fields), error);
+}
+
 static enum ff_rc try_edit(struct engine *e, const struct ff_edit_schedule_args *a,
                            struct store_schedule_result *stored, struct arena *arena,
                            struct ff_error *error) {
   struct ff_get_schedule_args get = {sizeof get, a->namespace_, a->name};
   struct ff_get_schedule_result current;
   TRY(read_step(e, OP_get_schedule, &get, &current, arena, error));
-  struct ff_put_schedule_args put = stored_definition(&current);
+  struct ff_put_schedule_args before = stored_definition(&current), put = before;
   struct store_schedule_args store = {
       .size = sizeof store, .put = &put, .edited_revision = current.revision};
   TRY(merge_edit(a, &put, error));
+  TRY(check_conflicts(arena, a->expected, &before, &put, error));
   TRY(schedule_fill_times(e, &store, arena, error));
   return run_step(e, OP_store_schedule, &store, stored, error);
 }

@@ -3,6 +3,7 @@
  * reset_budget, get_budget_status, read_budget_usage_and_limits.
  */
 #include "op/budget/budget.h"
+#include "op/edit_conflict.h"
 
 enum ff_rc budget_prepare_id(const struct op_config *config, const void *args, void *prep,
                              struct arena *arena, struct ff_error *e) {
@@ -151,6 +152,18 @@ static bool raises_breached(const struct budget *b, const struct budget_dimensio
   return false;
 }
 
+static enum ff_rc check_conflicts(struct arena *arena, const struct ff_update_budget_limits_args *a,
+                                  const struct budget_dimensions *before, struct ff_error *e) {
+  struct edited_field *fields = ARENA_ARRAY(arena, struct edited_field, a->limits.count);
+  for (size_t i = 0; i < a->limits.count; i++) {
+    const struct ff_budget_limit *l = &a->limits.items[i];
+    const struct budget_dimension *was = budget_find(before, l->dimension);
+    fields[i] = (struct edited_field){l->dimension, edited_number(arena, was ? was->hard : 0),
+                                      edited_number(arena, l->hard_limit)};
+  }
+  return edit_check_conflicts("budget", a->expected, fields, a->limits.count, e);
+}
+
 static enum ff_rc update_run(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   const struct ff_update_budget_limits_args *a = args;
@@ -159,6 +172,7 @@ static enum ff_rc update_run(struct tx *tx, const void *args, const void *prep, 
   struct budget_dimensions d;
   TRY(budget_load(tx, key->budget_id, &stored, e));
   TRY(budget_decode(stored, tx_arena(tx), &d, e));
+  TRY(check_conflicts(tx_arena(tx), a, &d, e));
   bool raised = raises_breached(stored, &d, a->limits), stopped = budget_stops(stored, &d);
   TRY(limits_set(&d, a->limits, e));
   struct budget *b = tx_edit_budget(tx, stored);

@@ -2,6 +2,7 @@
  * edit_limit: merges an edit into the bounds that apply to a name, and stores them as set_limit or delete_limit would.
  */
 #include "flowfabric/limit.h"
+#include "op/edit_conflict.h"
 #include "op/limit/limit.h"
 #include "op/limit/window.h"
 
@@ -69,6 +70,19 @@ static enum ff_rc delete_definition(struct tx *tx, const struct ff_limit *before
                      TEXT_ARG(name));
 }
 
+static enum ff_rc check_conflicts(struct arena *arena, struct ff_pairs expected,
+                                  const struct ff_limit *before,
+                                  const struct ff_set_limit_args *merged, struct ff_error *e) {
+  struct ff_str per;
+  TRY(windows_parse(merged->per, "per", arena, &per, e));
+  struct edited_field fields[] = {{TEXT_LIT("running"), edited_number(arena, before->max_running),
+                                   edited_number(arena, merged->running)},
+                                  {TEXT_LIT("open"), edited_number(arena, before->max_open),
+                                   edited_number(arena, merged->open)},
+                                  {TEXT_LIT("per"), before->per, windows_print(per, arena)}};
+  return edit_check_conflicts("limit", expected, fields, ARRAY_LEN(fields), e);
+}
+
 static enum ff_rc edit_limit(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   const struct ff_edit_limit_args *a = args;
@@ -83,6 +97,7 @@ static enum ff_rc edit_limit(struct tx *tx, const void *args, const void *prep, 
   if (!a->running && !p->removes_running) merged.running = r->before.max_running;
   if (!a->open && !p->removes_open) merged.open = r->before.max_open;
   if (!a->per.len && !p->removes_per) merged.per = r->before.per;
+  TRY(check_conflicts(tx_arena(tx), a->expected, &r->before, &merged, e));
   if (!merged.running && !merged.open && !merged.per.len) {
     TRY(delete_definition(tx, &r->before, e));
     r->outcome = FF_outcome_deleted;

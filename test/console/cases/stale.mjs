@@ -296,7 +296,7 @@ const deleted = {
   check: async (server, name) => (await server.call('list_schedules', { task: name })).schedules,
   expected: [],
 };
-testAction('edit a schedule', {
+const editSchedule = {
   given: schedule(),
   button: 'Edit… NAME',
   fill: { Expression: '0 3 * * *' },
@@ -310,6 +310,13 @@ testAction('edit a schedule', {
     return [schedule.expression, schedule.zone, start_at, end_at];
   },
   expected: ['0 3 * * *', 'Asia/Tokyo', START_AT, END_AT],
+};
+testAction('edit a schedule', editSchedule);
+testAction('edit the same field of a schedule', {
+  ...editSchedule,
+  meanwhile: (server, name) => server.call('edit_schedule', { name, expression: '0 4 * * *', zone: 'Asia/Tokyo' }),
+  reports: 'expression is now 0 4 * * *',
+  expected: ['0 4 * * *', 'Asia/Tokyo', START_AT, END_AT],
 });
 testAction('run a schedule now', {
   ...deleted,
@@ -390,7 +397,7 @@ const boundsOf = async (server, name) => {
   const found = (await server.call('list_limits', { name })).limits.find(({ limit }) => limit === name);
   return [found.max_running, found.max_open];
 };
-testAction('edit a limit', {
+const editLimit = {
   given: async (server, limit) => (await server.call('set_limit', { limit, running: 2, open: 10 }), 'queues'),
   button: 'Edit… NAME',
   fill: { Running: '3' },
@@ -401,6 +408,13 @@ testAction('edit a limit', {
   reports: 'from 2 running, 20 in progress to 3 running, 20 in progress',
   check: boundsOf,
   expected: [3, 20],
+};
+testAction('edit a limit', editLimit);
+testAction('edit the same bound of a limit', {
+  ...editLimit,
+  meanwhile: (server, limit) => server.call('edit_limit', { limit, running: 50 }),
+  reports: 'running is now 50',
+  expected: [50, 10],
 });
 testAction('remove an override', {
   given: async (server, name) => {
@@ -410,12 +424,12 @@ testAction('remove an override', {
   },
   button: 'Remove override… NAME',
   confirm: 'Remove override',
-  request: /(delete|edit)_limit$/,
+  request: /edit_limit$/,
   done: 'follows',
-  meanwhile: (server, name) => server.call('delete_limit', { limit: `${name}:eu` }),
-  reports: /follows|limit/,
-  check: (server, name) => boundsOf(server, `${name}:*`),
-  expected: [2, 0],
+  meanwhile: (server, name) => server.call('edit_limit', { limit: `${name}:eu`, running: 1 }),
+  reports: 'running is now 1',
+  check: (server, name) => boundsOf(server, `${name}:eu`),
+  expected: [1, 0],
 });
 
 const budgets = new Map();
@@ -434,7 +448,7 @@ const budget = async (server, name) => {
 };
 const readBudget = async (server, name) =>
   (await server.call('list_budgets', { limit: 1000 })).budgets.find(({ scope_id }) => scope_id === name);
-testAction('edit a budget', {
+const editBudget = {
   given: budget,
   button: 'Edit… team NAME',
   fill: { tokens: '250' },
@@ -446,6 +460,14 @@ testAction('edit a budget', {
   check: async (server, name) =>
     Object.fromEntries((await readBudget(server, name)).limits.map((one) => [one.dimension, one.hard_limit])),
   expected: { calls: 20, tokens: 250 },
+};
+testAction('edit a budget', editBudget);
+testAction('edit the same limit of a budget', {
+  ...editBudget,
+  fill: { calls: '15' },
+  reports: 'calls is now 20',
+  check: async (server, name) => (await editBudget.check(server, name)).calls,
+  expected: 20,
 });
 testAction('reset a budget', {
   given: budget,

@@ -50,7 +50,8 @@ function EditBudgetDialog({ budget }: { budget: Budget }) {
         ...limit,
         hard_limit: parseBound(field(limit.dimension), `limit for ${limit.dimension}`, Number.MAX_SAFE_INTEGER) ?? 0,
       }));
-    await call('update_budget_limits', { budget_id: budget.budget_id, limits });
+    const expected = Object.fromEntries(edited.map((dimension) => [dimension, initial[dimension]]));
+    await call('update_budget_limits', { budget_id: budget.budget_id, limits, expected });
     return 'Budget saved';
   };
   return (

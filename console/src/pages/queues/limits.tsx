@@ -106,6 +106,7 @@ async function saveLimit(shown: Limit, field: (name: string) => string): Promise
     limit,
     ...Object.fromEntries(edited.map((name) => [name, bounds[name]])),
     remove: edited.filter((name) => !bounds[name]),
+    expected: fieldsOf(shown),
   });
   const [{ before, after }] = Object.values(byOutcome);
   return `Changed ${label} from ${describeBounds(before)} to ${describeBounds(after)}`;
@@ -160,7 +161,7 @@ const RemoveOverrideDialog = ({ limit, pattern }: { limit: Limit; pattern: Limit
     title={`Remove the override of ${limit.label}?`}
     confirm="Remove override"
     onSubmit={async () => (
-      await call('delete_limit', { limit: limit.limit }),
+      await call('edit_limit', { limit: limit.limit, remove: ['running', 'open', 'per'], expected: fieldsOf(limit) }),
       `${limit.label} follows ${pattern.limit}`
     )}
   >

@@ -70,7 +70,8 @@ class StateReader:
         run = next((one for one in listed if one["task"] != RECORD_TASK), None)
         if not run and len(listed) == PAGE_RUNS:
             run = next(self._store.list_runs(key=self._task_id), None)
-        own = self._read_run(run["id"], wait_s) if run else State(None)
+        has_state = run and (wait_s or "started_at" in run or run["status"] in FINISHED)
+        own = self._read_run(run["id"], wait_s) if run and has_state else State(None)
         if not record or own.time_ms > record["created_at"]:
             return own
         recorded = State(self._decode(self._store.read_record(record["id"])), record["created_at"])
