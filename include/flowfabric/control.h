@@ -121,7 +121,7 @@ FF_OPERATION(unpause_run, .summary = "Lets a paused run continue", .class = "wri
  *
  * Errors: execution_not_found; execution_not_eligible; invalid_input (nothing to change, a start time that isn't before
  * the run's expiry and deadline, a plain input for an encrypted run, or an input that check_input rejects);
- * payload_too_large; state_changed (the input is neither `previous_input` nor already the new input).
+ * payload_too_large; state_changed (the input or the start time is neither the previous one nor already the new one).
  */
 struct ff_edit_run_args {
   uint32_t size;
@@ -132,6 +132,7 @@ struct ff_edit_run_args {
   bool has_delay_ms;
   uint64_t delay_ms; /* an alternative to delay_until */
   struct ff_str previous_input; /* the input that the caller saw; absent = don't check */
+  int64_t previous_start_at FF_OMIT_EMPTY; /* its delay_until as the caller saw it, or else its created_at; 0 = don't check */
 };
 struct ff_edit_run_result {
   struct ff_memory *memory;

@@ -93,7 +93,8 @@ struct ff_limits {
 
 /*
  * Changes or removes some bounds of a defined limit, and keeps the others. A key that follows `name:*` gets a
- * definition of its own. Removing the last bound deletes the definition, as delete_limit does.
+ * definition of its own. Removing the last bound deletes the definition, as delete_limit does. The edit defines a
+ * limit only if `expected` says that all three bounds were not set.
  *
  * Outcomes: updated, deleted, already_satisfied.
  *

@@ -187,6 +187,16 @@ void run_write_why(struct buffer *out, const struct ff_why_result *r) {
   }
 }
 
+static void write_limits(struct buffer *out, const char *name, struct ff_strs limits) {
+  if (!limits.count) return;
+  write_open(out, name, '[');
+  for (size_t i = 0; i < limits.count; i++) {
+    write_item(out);
+    json_write_text(out, limits.items[i]);
+  }
+  buffer_append_char(out, ']');
+}
+
 void run_write_context(struct buffer *out, const struct ff_describe_run_result *r) {
   write_time(out, "expires_at", r->expires_at);
   write_flag(out, "paused", r->paused);
@@ -196,12 +206,8 @@ void run_write_context(struct buffer *out, const struct ff_describe_run_result *
   write_text(out, "event", ff_text(r->event.text));
   write_text(out, "subject", subject_of_tags(r->execution.tags));
   write_text(out, "worker", r->execution.worker_instance_id);
-  if (r->details.limits.count) write_open(out, "limits", '[');
-  for (size_t i = 0; i < r->details.limits.count; i++) {
-    write_item(out);
-    json_write_text(out, r->details.limits.items[i]);
-  }
-  if (r->details.limits.count) buffer_append_char(out, ']');
+  write_limits(out, "limits", r->details.limits);
+  write_limits(out, "derived_limits", r->derived_limits);
   if (!r->ancestors.count) return;
   write_open(out, "ancestors", '[');
   for (size_t i = 0; i < r->ancestors.count; i++) {

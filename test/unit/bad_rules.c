@@ -110,6 +110,7 @@ static const struct rule rules[] = {
     {"answer_approval.comment", TEXT, 1024, NULL, 0},
     {"answer_approval.waitpoint_id", ANY, 0, NULL, 0}, /* excludes the name: answer_approval.ff */
     {"edit_run.previous_input", ANY, 0, NULL, 0},
+    {"edit_run.previous_start_at", ANY, 0, NULL, 0},
     {"cancel_execution.expected_status", CHOICE, 0, NULL, 0},
     {"set_lane_state.expected_state", CHOICE, 0, NULL, 0},
     {"reset_budget.has_reset_count", ANY, 0, NULL, 0},

@@ -64,6 +64,7 @@ export interface RunDetails extends Run {
   ancestors?: RunName[];
   retained_until?: number;
   limits?: string[];
+  derived_limits?: string[];
   share?: string;
   worker?: string;
   subject?: string;

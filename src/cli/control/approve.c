@@ -8,6 +8,8 @@
 #include "cli/output/style.h"
 #include "question.h"
 
+#include <unistd.h>
+
 enum { BY, REJECT, WAITPOINT, COMMENT, NAME, KEY, ASKED_AT };
 
 static const struct cli_option options[] = {
@@ -62,12 +64,43 @@ static int parse_option(struct cli *cli, struct ff_answer_approval_args *call, i
   return CLI_OK;
 }
 
+/* The run may have asked another question since the user last looked. `seen` owns the strings that `call` gets. */
+static int confirm_question(struct cli *cli, struct ff_answer_approval_args *call,
+                            struct ff_describe_run_result *seen) {
+  struct ff_describe_run_args args = *FF_WITH(describe_run, .execution_id = call->execution_id);
+  struct ff_error error = {0};
+  char question[1024];
+  bool is_chosen = call->name.ptr || call->key.ptr || call->asked_at || call->waitpoint_id.ptr;
+  if (is_chosen || cli->yes || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)) return CLI_OK;
+  if (ff_describe_run(cli->engine, &args, seen, &error) != FF_OK)
+    return cli_fail_about(cli, call->execution_id.ptr, &error);
+  if (seen->details.approvals.count != 1) return CLI_OK; /* the engine explains the problem */
+  const struct ff_pending_approval *pending = seen->details.approvals.items;
+  call->name = pending->name;
+  call->key = pending->key;
+  call->asked_at = pending->asked_at;
+  cli_close(cli); /* so that others can write to a SQLite file in the meantime */
+  int code = cli_confirm(cli, "%s \"%s\"", call->reject ? "reject" : "approve",
+                         cli_line(pending->question, question, sizeof question));
+  return code == CLI_OK ? cli_open(cli, CLI_WRITE) : code;
+}
+
+static int answer(struct cli *cli, const char *id, const struct ff_answer_approval_args *call) {
+  struct ff_answer_approval_result result;
+  struct ff_error error = {0};
+  if (ff_answer_approval(cli->engine, call, &result, &error) != FF_OK)
+    return cli_fail_about(cli, id, &error);
+  if (cli->format == CLI_TABLE) print_answer(cli, id, call, &result);
+  else print_json(&result);
+  ff_clear(&result);
+  return CLI_OK;
+}
+
 static int run_approve(struct cli *cli, int argc, char **argv) {
   char own_name[32];
   struct ff_answer_approval_args call =
       *FF_WITH(answer_approval, .sender = ff_text(cli_own_name(own_name)));
-  struct ff_answer_approval_result result;
-  struct ff_error error = {0};
+  struct ff_describe_run_result seen = {0};
   struct cli_args args;
   int option = 0;
   int code = CLI_OK;
@@ -84,12 +117,10 @@ static int run_approve(struct cli *cli, int argc, char **argv) {
   code = cli_open_execution(cli, CLI_WRITE, &id);
   if (code != CLI_OK) return code;
   call.execution_id = ff_text(id);
-  if (ff_answer_approval(cli->engine, &call, &result, &error) != FF_OK)
-    return cli_fail_about(cli, id, &error);
-  if (cli->format == CLI_TABLE) print_answer(cli, id, &call, &result);
-  else print_json(&result);
-  ff_clear(&result);
-  return CLI_OK;
+  code = confirm_question(cli, &call, &seen);
+  if (code == CLI_OK) code = answer(cli, id, &call);
+  ff_clear(&seen);
+  return code;
 }
 
 const struct cli_verb cli_verb_approve = {
@@ -103,6 +134,8 @@ const struct cli_verb cli_verb_approve = {
         "If a step of the run has asked a question, as `ff ask` does, the step receives\n"
         "the answer \"yes\" or \"no\". If several are pending, choose one with --name.\n"
         "If the run asks in a loop, pass --key so that no later question gets the answer.\n"
+        "On a terminal, ff shows the question and asks you to confirm, unless you choose\n"
+        "the approval or pass --yes.\n"
         "\n"
         "If the run is suspended on a waitpoint, the waitpoint receives the signal\n"
         "\"approved\" or \"rejected\" from the source operator:NAME. Repeated approvals\n"

@@ -21,6 +21,10 @@
 
 enum { EACH_AT_LEAST = 16 }; /* runs for each thread */
 
+struct run_name {
+  char text[256 + 1];
+};
+
 /* Begun with the first item, so that a question answered with no leaves no document. */
 static struct cli_list *list_of(struct change *change) {
   if (!change->listing) cli_list_begin(&change->list, change->cli);
@@ -192,6 +196,18 @@ static void add_id(struct change *change, const char *text, int64_t finished_at)
   change->count++;
 }
 
+/* A key can be longer than an ID. take_key replaces it with the run's ID. */
+static int add_name(struct change *change, const char *text, int64_t finished_at) {
+  struct run_name name = {0};
+  if (strlen(text) >= sizeof name.text)
+    return cli_error(CLI_USAGE, "a run's key has at most %zu bytes, got %zu",
+                     sizeof name.text - 1, strlen(text));
+  memcpy(name.text, text, strlen(text));
+  cli_spool_append(&change->names, &name);
+  add_id(change, "", finished_at);
+  return CLI_OK;
+}
+
 void cli_change_repeat(struct change *change, size_t index) {
   struct ff_id id;
   cli_spool_get(&change->ids, index, &id);
@@ -227,18 +243,27 @@ static int add_listed_run(struct change *change, const char *line) {
   const struct json *completed_at = is_json ? json_member(run, "completed_at") : NULL;
   bool has_id = id && id->type == JSON_STRING;
   if (completed_at && !json_i64(completed_at, &finished_at)) finished_at = 0;
-  if (has_id) add_id(change, arena_text(&arena, id->text).ptr, finished_at);
+  int code = has_id ? add_name(change, arena_text(&arena, id->text).ptr, finished_at) : CLI_OK;
   arena_fini(&arena);
-  if (has_id) return CLI_OK;
+  if (has_id) return code;
   return cli_error(CLI_USAGE, "expected a run ID or a line of `ff list -o jsonl`, got %.60s", line);
 }
 
+/* A line can have several IDs, but only one key, because a key can contain spaces. */
 static int read_line(struct change *change, char *line) {
-  char *rest = NULL;
+  char *rest = NULL, first[FF_ID_MAX];
+  int code = CLI_OK;
+  line += strspn(line, " \t");
   if (text_starts_with(ff_text(line), "{\"")) return add_listed_run(change, line);
-  for (char *id = strtok_r(line, " \t", &rest); id; id = strtok_r(NULL, " \t", &rest))
-    add_id(change, id, 0);
-  return CLI_OK;
+  snprintf(first, sizeof first, "%.*s", (int)strcspn(line, " \t"), line);
+  if (*line && !cli_is_id(first)) {
+    for (char *end = line + strlen(line); strchr(" \t", end[-1]);) *--end = '\0';
+    return add_name(change, line, 0);
+  }
+  for (char *id = strtok_r(line, " \t", &rest); id && code == CLI_OK;
+       id = strtok_r(NULL, " \t", &rest))
+    code = add_name(change, id, 0);
+  return code;
 }
 
 static int read_ids(struct change *change) {
@@ -473,12 +498,13 @@ static int change_open(struct change *change) {
 }
 
 static int take_key(struct change *change, size_t index) {
-  struct ff_id given;
-  cli_spool_get(&change->ids, index, &given);
+  struct run_name given;
+  struct ff_id found = {0};
+  cli_spool_get(&change->names, index, &given);
   const char *id = given.text;
   int code = cli_take_key(change->cli, &id);
-  if (id != given.text) snprintf(given.text, sizeof given.text, "%s", id);
-  cli_spool_set(&change->ids, index, &given);
+  snprintf(found.text, sizeof found.text, "%.*s", FF_ID_MAX - 1, id);
+  cli_spool_set(&change->ids, index, &found);
   return code;
 }
 
@@ -506,14 +532,15 @@ static int change_selected(struct change *change, struct cli_args *args) {
                      cli->verb->name);
   if (given > 1)
     return cli_usage(cli, "%s expects only one of run IDs, --stdin and a filter", cli->verb->name);
-  for (int i = 0; i < args->word_count; i++) add_id(change, args->words[i], 0);
+  for (int i = 0; i < args->word_count && code == CLI_OK; i++)
+    code = add_name(change, args->words[i], 0);
   if (change->from_stdin) code = read_ids(change);
   int64_t asked_at = cli_monotonic_ms();
   if (code == CLI_OK && change->count > 1) code = confirm(change);
   if (code != CLI_OK) return code;
   enum cli_access access = change->dry_run ? CLI_READ : CLI_WRITE;
-  struct ff_id first;
-  if (change->count) cli_spool_get(&change->ids, 0, &first);
+  struct run_name first;
+  if (change->count) cli_spool_get(&change->names, 0, &first);
   code = change->count ? cli_open_of(cli, access, first.text) : cli_open(cli, access);
   if (code == CLI_OK && change->checks_outcome && change->count > 1)
     code = read_named_at(change, asked_at);
@@ -563,6 +590,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   change->selection =
       (struct cli_selection){.args = FF_ARGS(query_executions), .is_for_change = true};
   change->ids.record_size = sizeof(struct ff_id);
+  change->names.record_size = sizeof(struct run_name);
   change->finished_at.record_size = sizeof(int64_t);
   change->selection.args.public_state = ff_text(states);
   int option, code = CLI_OK;
@@ -576,6 +604,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   if (code == CLI_OK && change->apply == apply_priority) code = take_priority(change, &args);
   if (code == CLI_OK && change->check_options) code = change->check_options(change);
   if (code == CLI_OK) code = change_selected(change, &args);
+  cli_spool_fini(&change->names);
   cli_spool_fini(&change->ids);
   cli_spool_fini(&change->finished_at);
   return code;
@@ -621,7 +650,7 @@ static int run_priority(struct cli *cli, int argc, char **argv) {
                           .done = "changed",
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "they are not waiting for a worker"};
-  return cli_change_run(&change, "waiting", argc, argv);
+  return cli_change_run(&change, "waiting,rate_limited", argc, argv);
 }
 
 const struct cli_verb cli_verb_priority = {
@@ -642,7 +671,7 @@ static int run_hold(struct cli *cli, int argc, char **argv) {
                           .done = "held",
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "they are not waiting for a worker"};
-  return cli_change_run(&change, "waiting", argc, argv);
+  return cli_change_run(&change, "waiting,rate_limited", argc, argv);
 }
 
 const struct cli_verb cli_verb_hold = {

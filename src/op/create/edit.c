@@ -101,6 +101,10 @@ static enum ff_rc change_start(struct tx *tx, struct execution *x, const struct 
     return reject_state(e, "the start time cannot change, because the run has finished");
   if (x->total_attempt_count)
     return reject_state(e, "the start time cannot change, because the run has already started");
+  if (a->previous_start_at && x->delay_until > tx_now(tx) &&
+      x->delay_until != a->previous_start_at && x->delay_until != start_at)
+    return error_set(e, FF_CODE_state_changed,
+                     "the run's start time has been changed since you loaded it");
   if (start_at <= tx_now(tx)) {
     execution_wake(tx, x);
     return FF_OK;

@@ -83,13 +83,20 @@ static enum ff_rc check_conflicts(struct arena *arena, struct ff_pairs expected,
   return edit_check_conflicts("limit", expected, fields, ARRAY_LEN(fields), e);
 }
 
+static bool expects_no_definition(struct ff_pairs expected) {
+  for (size_t i = 0; i < expected.count; i++)
+    if (expected.items[i].value.len) return false;
+  return expected.count == 3;
+}
+
 static enum ff_rc edit_limit(struct tx *tx, const void *args, const void *prep, void *result,
                              struct ff_error *e) {
   const struct ff_edit_limit_args *a = args;
   const struct edit_prep *p = prep;
   struct ff_edit_limit_result *r = result;
   TRY(view_bounds(tx, a->limit, &r->before));
-  if (!r->before.defined)
+  bool defines = expects_no_definition(a->expected) && (a->running || a->open || a->per.len);
+  if (!r->before.defined && !defines)
     return error_field(e, FF_CODE_limit_not_found, "limit", "the limit " TEXT_FMT " is not defined",
                        TEXT_ARG(a->limit));
   struct ff_set_limit_args merged = {sizeof merged, a->limit, a->running, a->open, a->per};

@@ -1,6 +1,7 @@
 /*
  * describe_run, and the details of a run that it shares with query_executions.
  */
+#include "base/lines.h"
 #include "op/access/access.h"
 #include "op/execution/no_history.h"
 #include "op/execution/pause.h"
@@ -135,6 +136,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   r->dismiss_reason = x->dismiss_reason;
   r->expires_at = x->start_by;
   r->paused = pause_or_hold_applies(x);
+  r->derived_limits = lines_split(tx_arena(tx), x->derived_limits);
   r->left_unread_signals = x->mail_count && x->lifecycle_phase == FF_lifecycle_phase_terminal;
   r->warnings = warnings_view(tx_arena(tx), x);
   if (!uuid_is_nil(x->last_event))

@@ -132,6 +132,25 @@ testAction('cancel a run ticked as queued', {
   check: statusOf,
   expected: 'running',
 });
+const cancelOnPage = {
+  given: queued(),
+  button: 'Cancel run…',
+  confirm: 'Cancel 1 run',
+  request: /\/cancel$/,
+  done: 'Cancelled 1 run.',
+  meanwhile: start,
+  reports: /running/,
+  check: statusOf,
+  expected: 'running',
+};
+testAction('cancel a run that starts', cancelOnPage);
+testAction('cancel a run that fails', {
+  ...cancelOnPage,
+  meanwhile: async (server, name) => (await start(server, name))(fail('no')),
+  reports: /failed/,
+  check: async (server, name) => (await server.run(name)).dismissed,
+  expected: undefined,
+});
 testAction('pause a run', {
   given: queued(),
   button: 'Pause…',
@@ -183,6 +202,14 @@ const reschedule = {
   expected: 'running',
 };
 testAction('start now', { ...reschedule, button: 'Start now', done: 'The run is queued' });
+testAction('start a postponed run', {
+  ...reschedule,
+  button: 'Start now',
+  done: 'The run is queued',
+  meanwhile: post('edit', { delay: '30d' }),
+  reports: 'start time has been changed',
+  expected: 'scheduled',
+});
 testAction('change the start time', {
   ...reschedule,
   button: 'Change start time…',
@@ -415,6 +442,14 @@ testAction('edit the same bound of a limit', {
   meanwhile: (server, limit) => server.call('edit_limit', { limit, running: 50 }),
   reports: 'running is now 50',
   expected: [50, 10],
+});
+testAction('define a limit', {
+  ...editLimit,
+  given: async (server, name) => (await server.submit(name, { limits: [name] }), 'queues'),
+  button: '(Define|Edit)… NAME',
+  done: 'Defined',
+  meanwhile: (server, limit) => server.call('set_limit', { limit, open: 20 }),
+  reports: 'to 3 running, 20 in progress',
 });
 testAction('remove an override', {
   given: async (server, name) => {

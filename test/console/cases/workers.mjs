@@ -61,6 +61,19 @@ test('a queue whose worker has stopped shows as stalled', async ({ ui, server })
   await ui.shows('Stalled', ui.row('stalling'));
 });
 
+test('a rerun with edited input gets the limit of its new tenant', async ({ ui, server }) => {
+  await server.call('set_limit', { limit: 'shop:*', running: 1 });
+  await register(server, 'shops', { tasks: [{ name: 'bill-shop', limit_by: { shop: '/name' } }] });
+  await server.submit('bill-shop', { key: 'shop-1', input: { name: 'north' } });
+  await server.request('runs/shop-1/cancel', {});
+  await ui.open('runs/shop-1');
+  await ui.press('Rerun with edited input…');
+  await ui.fill('Input', '{"name": "south"}');
+  await ui.fill('Run key', 'shop-2');
+  await ui.confirm('Start run');
+  await ui.heading('shop-2');
+  assert.deepEqual((await server.run('shop-2')).limits, ['shop:south']);
+});
 test('a tenant with a hashed key is shown by its name', async ({ ui, server }) => {
   const tenant = 'Müller & Söhne GmbH';
   await server.call('set_limit', { limit: 'firm:*', running: 1 });

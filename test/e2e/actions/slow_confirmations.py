@@ -62,6 +62,17 @@ def cancellation_by_status(work: pathlib.Path) -> None:
         assert [world.run()["status"] for world in (changed, unchanged)] == ["running", "cancelled"]
 
 
+def approval_of_the_shown_question(work: pathlib.Path) -> None:
+    with serving("memory:", work) as server:
+        changed, unchanged = World(server, "question"), World(server, "question")
+        with confirming(server, "approve", changed.seen["id"]):
+            changed.answer()
+            changed.ask_next()
+        with confirming(server, "approve", unchanged.name):
+            pass
+        assert [len(world.run().get("approvals", [])) for world in (changed, unchanged)] == [1, 0]
+
+
 def zero_is_not_unlimited(work: pathlib.Path) -> None:
     with serving("memory:", work) as server:
         world = World(server, "budget")
@@ -75,4 +86,5 @@ def zero_is_not_unlimited(work: pathlib.Path) -> None:
         assert limits[0]["hard_limit"] == 0, json.dumps(limits)
 
 
-run_cases([retry_of_ids, dismissal_by_filter, cancellation_by_status, zero_is_not_unlimited])
+cases = [retry_of_ids, dismissal_by_filter, cancellation_by_status, approval_of_the_shown_question]
+run_cases([*cases, zero_is_not_unlimited])

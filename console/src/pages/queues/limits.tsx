@@ -101,14 +101,14 @@ async function saveLimit(shown: Limit, field: (name: string) => string): Promise
   };
   const edited = editedFields(fieldsOf(shown), field);
   if (!edited.length) return 'Nothing was changed';
-  if (!shown.defined) return (await call('set_limit', { limit, ...bounds }), `Defined ${label}`);
-  const byOutcome = await call<Record<string, { before: Bounds; after: Bounds }>>('edit_limit', {
+  const byOutcome = await call<Record<string, { before: Limit; after: Bounds }>>('edit_limit', {
     limit,
     ...Object.fromEntries(edited.map((name) => [name, bounds[name]])),
     remove: edited.filter((name) => !bounds[name]),
     expected: fieldsOf(shown),
   });
   const [{ before, after }] = Object.values(byOutcome);
+  if (!before.defined) return `Defined ${label}`;
   return `Changed ${label} from ${describeBounds(before)} to ${describeBounds(after)}`;
 }
 
@@ -138,7 +138,11 @@ export function EditLimitDialog({ name }: { name: string }) {
         {() =>
           target ? (
             <>
-              <p>Currently {describeBounds(target)}.</p>
+              <p>
+                {target.defined
+                  ? `Currently ${describeBounds(target)}.`
+                  : "This limit isn't defined, so its runs wait."}
+              </p>
               {pattern && limit.inherited && (
                 <div role="radiogroup" aria-label="Apply to">
                   {choice(false, `Override for ${label} only. Later changes to ${pattern.limit} won't apply to it.`)}

@@ -1,4 +1,5 @@
 // Changes the input or the start time of a run.
+import { useState } from 'preact/hooks';
 import { editRun } from '../../api/runs';
 import type { RunDetails } from '../../api/types';
 import { serverNow } from '../../lib/clock';
@@ -15,9 +16,13 @@ const MAX_INPUT_COMPARED = 1_000_000;
 
 const hasNotStarted = (run: RunDetails) => !isFinished(run.status) && !run.started_at;
 
-function StartTimeDialog({ run }: { run: RunDetails }) {
+const changeStart = (run: RunDetails, start: object) =>
+  editRun(run.id, { ...start, previous_start_at: run.resumes_at ?? run.created_at });
+
+function StartTimeDialog(props: { run: RunDetails }) {
+  const [run] = useState(props.run); // as the dialog showed it
   const save = async (field: (name: string) => string) => {
-    await editRun(run.id, { start_at: new Date(field('start')).toISOString() });
+    await changeStart(run, { start_at: new Date(field('start')).toISOString() });
     return 'Start time changed';
   };
   return (
@@ -44,7 +49,7 @@ export function StartButtons({ run }: { run: RunDetails }) {
         Change start time…
       </DialogButton>
       {run.status === 'scheduled' && (
-        <ActionButton scope="operate" action={() => editRun(run.id, { delay: '0s' })} done="The run is queued">
+        <ActionButton scope="operate" action={() => changeStart(run, { delay: '0s' })} done="The run is queued">
           Start now
         </ActionButton>
       )}

@@ -42,8 +42,8 @@ interface BulkAction {
   /** The action skips runs with any other status. */
   statuses: readonly Status[];
   command?: string[];
-  /** Validates the dialog's fields. `status` lists the statuses by which the runs were selected. */
-  prepare: (field: (name: string) => string, status?: string) => Change;
+  /** Validates the dialog's fields. */
+  prepare: (field: (name: string) => string, target: Target) => Change;
   /** Set if the action is a retry or a rerun, whose plans the dialog shows. */
   retryOptions?: RetryOptions;
   takesReason?: boolean;
@@ -63,6 +63,13 @@ function retryWith(options: RetryOptions): Pick<BulkAction, 'scope' | 'command' 
         retryRun(id, { ...retryOptions, finished_at }),
     retryOptions,
   };
+}
+
+/** A started run keeps changing between running and waiting, so that doesn't count as a change. */
+function cancellableStatuses(run: Run, target: Target): string {
+  const selected = target.filter?.status ?? target.status;
+  const statuses = target.runs && !run.started_at ? [run.status, 'scheduled', 'queued', 'throttled'] : UNFINISHED;
+  return selected || statuses.join();
 }
 
 /** The reasons for which the server leaves a run out of a bulk retry. */
@@ -153,7 +160,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'submit',
     statuses: UNFINISHED,
     command: ['cancel'],
-    prepare: (field, status) => (run) => cancelRun(run.id, field('reason'), status),
+    prepare: (field, target) => (run) => cancelRun(run.id, field('reason'), cancellableStatuses(run, target)),
     takesReason: true,
   },
 };
@@ -417,7 +424,7 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
   }, []);
 
   async function apply(field: (name: string) => string): Promise<Outcome> {
-    const change = action.prepare(field, target.filter?.status ?? target.status);
+    const change = action.prepare(field, target);
     setProgress(0);
     const tally = await changeRuns(
       readBatches(batch!, target, action, abort.signal),

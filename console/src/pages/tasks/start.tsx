@@ -20,8 +20,9 @@ interface Original {
 }
 
 /** The copy keeps what decides where and when the original ran. Its retries and timeouts are the task's. */
-function settingsOf({ queue, tags, priority, limits, share }: RunDetails) {
-  return { queue: queue === 'default' ? undefined : queue, tags, priority, limits, share };
+function settingsOf({ queue, tags, priority, limits, derived_limits, share }: RunDetails) {
+  const given = limits?.filter((limit) => !derived_limits?.includes(limit)); // the new input has its own
+  return { queue: queue === 'default' ? undefined : queue, tags, priority, limits: given?.length && given, share };
 }
 
 function readEditor(text: string, asJson: boolean): [name: string, json: string][] {
