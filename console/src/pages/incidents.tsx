@@ -76,7 +76,7 @@ const runCount = ({ count: n = 0, more }: Incident) => (more ? `${atLeast(n, mor
 const filterOf = ({ cause, task, error_type: error }: Incident): Filter => ({
   status: cause,
   task,
-  error,
+  error: error || 'none',
   finished: cause === 'retrying' ? undefined : '1h',
   dismissed: cause === 'retrying' ? undefined : 'no',
   children: 'show',

@@ -50,11 +50,13 @@ fn only_reads(op: &str) -> bool {
         "subscribe",
         "tail",
     ];
-    const OTHERS: [&str; 9] = [
+    const OTHERS: [&str; 11] = [
         "capabilities",
+        "check_input",
         "ping",
         "reconcile_execution_index",
         "resolve_execution_flow_id",
+        "resolve_run",
         "server_time_ms",
         "wait_execution",
         "wait_for_flow_cancellation",

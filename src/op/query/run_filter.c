@@ -109,6 +109,11 @@ static enum ff_rc has_worker(struct tx *tx, const struct execution *x, struct ff
   return FF_OK;
 }
 
+static bool has_error_type(const struct execution *x, struct ff_str wanted) {
+  struct ff_str type = run_error_type(x);
+  return text_equal(wanted, type.len ? type : TEXT_LIT("none"));
+}
+
 enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_args *a,
                               const struct run_filter *f, const struct execution *x, bool *match) {
   bool may_be_internal = a->queue.len || a->lane_id.len || a->execution_kind.len;
@@ -116,7 +121,7 @@ enum ff_rc run_filter_matches(struct tx *tx, const struct ff_query_executions_ar
            (!f->by_parent || has_parent(f, x)) &&
            (!f->by_id_prefix || id_prefix_matches(&f->id_prefix, x)) &&
            (!a->idempotency_key.len || text_equal(a->idempotency_key, x->idempotency_key)) &&
-           (!a->error_type.len || text_equal(a->error_type, run_error_type(x))) &&
+           (!a->error_type.len || has_error_type(x, a->error_type)) &&
            (!a->tags.count || has_tags(tx_arena(tx), x, a->tags));
   enum ff_rc rc = FF_OK;
   if (*match && a->worker.len) rc = has_worker(tx, x, a->worker, match);

@@ -45,6 +45,17 @@ test('a small incident is counted behind a large one, and stays when that is dis
   await findIncident(ui, small);
 });
 
+test('all runs of a small incident can be selected behind more failures than a count examines', async (context) => {
+  const { ui, page, server } = context;
+  await workMany(server, 'erp', 60, fail('bad', 'ValueError'));
+  for (const count of [700, 700]) await workMany(server, 'erp', count, fail('email', 'KeyError'));
+  await ui.open('runs?task=erp&status=failed&error=ValueError');
+  await ui.click(page.getByLabel('Select all on this page'));
+  await ui.click(ui.button(/^Select all [56]0\+? matching/));
+  await ui.press('Dismiss…');
+  await ui.confirm('Dismiss 60 runs');
+});
+
 test('an overview that has not checked everything does not say that all is well', async ({ ui, page }) => {
   const overview = {
     incidents: [],

@@ -36,4 +36,13 @@ def throttled_runs(work: pathlib.Path) -> None:
         assert field_of(world, run, "priority") == 7
 
 
-run_cases([long_keys, throttled_runs])
+def runs_without_an_error_type(work: pathlib.Path) -> None:
+    with serving("memory:", work) as server:
+        world = World(server, "failed")
+        run = submit(world, "late", expires="1ms")
+        until(lambda: field_of(world, run, "status") == "timed_out")
+        assert run_ff(world, "dismiss", "--error-type", "none", "--yes").returncode == 0
+        assert [field_of(world, run, "dismissed"), world.run().get("dismissed")] == ["manual", None]
+
+
+run_cases([long_keys, throttled_runs, runs_without_an_error_type])

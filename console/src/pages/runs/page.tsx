@@ -60,10 +60,11 @@ function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filt
   const runs = [...chosen.values()].map((old) => page.runs.find((run) => run.id === old.id) ?? old);
   const filtered = (filter.status?.split(',') as Status[] | undefined) ?? STATUSES;
   const matching = atLeast(
-    total(counted?.counts, filtered),
+    Math.max(total(counted?.counts, filtered), page.runs.length),
     counted?.more?.some((status) => filtered.includes(status)),
   );
-  const statuses = allMatching ? filtered.filter((status) => counted?.counts[status]) : runs.map((run) => run.status);
+  const mayMatch = (status: Status) => counted?.counts[status] || counted?.more?.includes(status);
+  const statuses = allMatching ? filtered.filter(mayMatch) : runs.map((run) => run.status);
   const applies = (name: BulkActionName) =>
     // A rerun is never offered beside a retry, so that completed runs are not rerun by accident.
     name === 'rerun'
