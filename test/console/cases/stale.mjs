@@ -445,7 +445,11 @@ testAction('edit the same bound of a limit', {
 });
 testAction('define a limit', {
   ...editLimit,
-  given: async (server, name) => (await server.submit(name, { limits: [name] }), 'queues'),
+  given: async (server, name) => {
+    await server.submit(name, { limits: [name] });
+    await server.claimMany(name, 1); // finds that the limit is missing
+    return 'queues';
+  },
   button: '(Define|Edit)… NAME',
   done: 'Defined',
   meanwhile: (server, limit) => server.call('set_limit', { limit, open: 20 }),

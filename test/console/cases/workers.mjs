@@ -65,7 +65,9 @@ test('a rerun with edited input gets the limit of its new tenant', async ({ ui, 
   await server.call('set_limit', { limit: 'shop:*', running: 1 });
   await register(server, 'shops', { tasks: [{ name: 'bill-shop', limit_by: { shop: '/name' } }] });
   await server.submit('bill-shop', { key: 'shop-1', input: { name: 'north' } });
-  await server.request('runs/shop-1/cancel', {});
+  await (
+    await server.claim('bill-shop')
+  )(complete());
   await ui.open('runs/shop-1');
   await ui.press('Rerun with edited input…');
   await ui.fill('Input', '{"name": "south"}');
