@@ -53,7 +53,7 @@ static void schedule_scan(struct engine *e, const struct due_index *source, int6
     return;
   }
   if (source->by_clock) at = add_saturating(at, -store_clock_ahead(e));
-  scan_hint(e, at > now ? at : now);
+  (source->index == INDEX_execution_due ? scan_runs_hint : scan_hint)(e, at > now ? at : now);
 }
 
 /* While retention rests, expired runs must not start a scan. They share their range with the parents whose children

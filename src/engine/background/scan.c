@@ -271,7 +271,7 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
     look->expired += due.expired;
   }
   if (rc == FF_OK && look->batches_purges) update_purge_rest(e, look, seen < SCAN_BATCH);
-  if (rc == FF_OK && due.next_due_at != INT64_MAX) scan_hint(e, due.next_due_at);
+  if (rc == FF_OK && due.next_due_at != INT64_MAX) scan_runs_hint(e, due.next_due_at);
   arena_fini(&arena);
   return seen;
 }
@@ -299,6 +299,19 @@ static void look_end(struct engine *e, const struct look *look) {
   atomic_store(&modules_of(e)->due_scan->ours_from, told < from ? told : from);
 }
 
+/* On a network store, every read is a round trip, and poll_due_times finds the work that no hint has announced. */
+static bool reads_only_what_is_due(const struct engine *e, bool is_requested) {
+  return e->is_remote && !is_requested && !e->clock && !e->options.manual;
+}
+
+/* Resets the due time of the scanners other than those of runs, if it has come. Otherwise the timer is set for it. */
+static bool take_other_due_time(struct engine *e, int64_t now) {
+  int64_t due_at = e->due->next_other_due;
+  if (due_at <= now) e->due->next_other_due = INT64_MAX;
+  else scan_runs_hint(e, due_at);
+  return due_at <= now;
+}
+
 /* Page by page, behind what it has seen: items that fail stay where they are, and what comes later
  * must not wait for them. At the end again from the start, as long as that gets something done: what
  * was applied may have made more due. Only rounds that got something done are counted, so that any
@@ -313,6 +326,7 @@ static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, bo
   bool begins = true;
   for (int round = 0; round < SCAN_ROUNDS;) {
     uint32_t done = look.processed;
+    bool is_one_page = begins;
     if (begins) look_begin(e, &look);
     uint32_t seen = scan_page(e, &look, errors);
     round += look.processed > done;
@@ -322,6 +336,8 @@ static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, bo
     if (*errors > before) scan_hint(e, now + PAUSE_MS);
     else if (look.usual) look_end(e, &look);
     if (*errors > before || look.processed == at_start) return look.processed;
+    /* A commit announces what it makes due. Only a scan of several pages takes long enough to miss other work. */
+    if (is_one_page && reads_only_what_is_due(e, is_requested)) return look.processed;
     at_start = look.processed;
   }
   scan_hint(e, now);
@@ -340,14 +356,16 @@ uint32_t scan_due(struct engine *e, uint32_t scanners, int64_t now, bool is_requ
   }
   uint32_t processed = scan_rounds(e, scanners, now, is_requested, errors);
   /* Behind that look, which forgets what it was told before: what is handed in from now on is told anew. */
-  if (scanners & SCANNER_BIT(SCANNER_SUBMISSIONS)) processed += scan_submissions(e, now, errors);
-  if (atomic_load(&e->due->flow_work) || (scanners & SCANNERS_CASCADE))
+  uint32_t others = scanners;
+  if (reads_only_what_is_due(e, is_requested) && !take_other_due_time(e, now)) others = 0;
+  if (others & SCANNER_BIT(SCANNER_SUBMISSIONS)) processed += scan_submissions(e, now, errors);
+  if (atomic_load(&e->due->flow_work) || (others & SCANNERS_CASCADE))
     processed += scan_flow_work(e, now, errors);
   for (int i = SCANNER_PROMOTE; i <= SCANNER_SIBLINGS; i++) /* one look for all of them */
     if (scanners & SCANNER_BIT(i)) count_cycle(e, (enum scanner_id)i, now, began_us);
-  if (scanners & SCANNER_BIT(SCANNER_BUDGET_RESET)) processed += scan_budgets(e, now, errors);
-  if (scanners & SCANNER_BIT(SCANNER_QUOTAS)) processed += scan_quotas(e, now, errors);
-  if (scanners & SCANNER_BIT(SCANNER_PURGE)) processed += scan_flow_purge(e, now, errors);
+  if (others & SCANNER_BIT(SCANNER_BUDGET_RESET)) processed += scan_budgets(e, now, errors);
+  if (others & SCANNER_BIT(SCANNER_QUOTAS)) processed += scan_quotas(e, now, errors);
+  if (others & SCANNER_BIT(SCANNER_PURGE)) processed += scan_flow_purge(e, now, errors);
   int64_t next_ms = interval_shortest_ms(e, SCANNERS_DUE | SCANNER_BIT(SCANNER_SUBMISSIONS), 0);
   if (e->store->traits.shared && !e->is_remote && next_ms) scan_hint(e, now + next_ms);
   return processed;

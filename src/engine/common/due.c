@@ -11,7 +11,12 @@ void duty_due(struct engine *e, _Atomic int64_t *next, int64_t at) {
   if (at < seen) duties_wake(e);
 }
 
-void scan_hint(struct engine *e, int64_t due_at) { duty_due(e, &e->due->next_due, due_at); }
+void scan_runs_hint(struct engine *e, int64_t due_at) { duty_due(e, &e->due->next_due, due_at); }
+
+void scan_hint(struct engine *e, int64_t due_at) {
+  if (e->is_remote) duty_due(e, &e->due->next_other_due, due_at);
+  scan_runs_hint(e, due_at);
+}
 
 void scan_events_hint(struct engine *e, int64_t due_at) {
   if (due_at != INT64_MAX && engine_scans(e, SCANNER_EVENTS))

@@ -20,6 +20,7 @@ struct due_times {
   /* In store time. INT64_MAX means that nothing is due. */
   _Atomic int64_t next_due, next_sweep, next_unblock, next_cancel, next_event, next_poll,
       next_stats;
+  _Atomic int64_t next_other_due; /* next_due without the due times of runs */
   _Atomic int64_t purge_from;    /* retention rests until then, so that it deletes many runs together */
   _Atomic int64_t next_schedule; /* in clock time */
   /* In engine time. */
@@ -43,6 +44,8 @@ static inline void duties_wake(struct engine *e) {
 /* Lowers *next to `at` if that is earlier, and then wakes the duties. */
 void duty_due(struct engine *, _Atomic int64_t *next, int64_t at);
 void scan_hint(struct engine *, int64_t due_at);
+/* The same for the due time of a run, which needs no scan of budgets, limits, flows and submissions. */
+void scan_runs_hint(struct engine *, int64_t due_at);
 void scan_events_hint(struct engine *, int64_t due_at);
 void unblock_hint(struct engine *, int64_t at);
 void cancels_hint(struct engine *, int64_t at);

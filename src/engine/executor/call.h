@@ -18,6 +18,7 @@
 
 #include "base/park.h"
 #include "engine/common/base.h"
+#include "engine/executor/watch_cache.h"
 #include "op/tx/overlay.h"
 #include "op/values/values.h"
 
@@ -131,6 +132,7 @@ struct call {
   uint64_t look_id;
   struct buffer seen_rows; /* the versions that it read (poll_watches.c) */
   /* Of wait_execution. */
+  struct watch_cache watch_cache;
   int64_t waits_since_us;
   const struct execution *finished_run; /* engine.lock; as this engine committed it, in `arena` */
   const struct execution *looked_run; /* from the current read; if it is set beforehand, the store is not read */

@@ -96,8 +96,9 @@ static void changed(void *user, const struct execution *before, const struct exe
   if (!after) return;
   if (!before) note_created(e, after);
   int64_t purge_from = execution_only_awaits_expiry(after) ? e->due->purge_from : 0;
-  falls_due(
-      b, after->next_due_at && after->next_due_at < purge_from ? purge_from : after->next_due_at);
+  int64_t due_at = after->next_due_at < purge_from ? purge_from : after->next_due_at;
+  if (after->next_due_at && due_at < b->effects.next_run_due_at)
+    b->effects.next_run_due_at = due_at;
   b->effects.blocked |= after->eligibility_state == FF_eligibility_state_blocked_by_route ||
                         !uuid_is_nil(after->blocked_on);
   if (!execution_is_ready(after)) return;
@@ -120,7 +121,8 @@ static void opened(void *user, const struct queue *q) {
 }
 
 void effects_clear(struct effects *x) {
-  *x = (struct effects){.next_due_at = INT64_MAX,
+  *x = (struct effects){.next_run_due_at = INT64_MAX,
+                        .next_due_at = INT64_MAX,
                         .next_cancel_at = INT64_MAX,
                         .next_schedule_at = INT64_MAX,
                         .next_event_at = INT64_MAX,
@@ -169,6 +171,7 @@ void effects_on_watches(struct engine *e, const struct store_group *group, int64
   struct call_list taken = {.first = NULL};
   if (!executor_of(e)->waiters.watch_count) return;
   engine_lock(e);
+  if (sent_us) watches_give_writes(e, &group->changes);
   for (uint32_t i = 0; i < group->changes.write_count; i++)
     take_watches(e, &group->changes.writes[i], sent_us, &taken);
   if (wakes_feeds(group)) watches_take(e, (struct exec_id){0}, WATCH_EVENTS, &taken);
@@ -242,6 +245,7 @@ void effects_publish(struct engine *e, const struct effects *x) {
   static const struct store_hint hint;
   if (x->left_work) atomic_store(&e->due->flow_work, true);
   scan_hint(e, x->left_work ? 0 : x->next_due_at);
+  scan_runs_hint(e, x->next_run_due_at);
   cancels_hint(e, x->next_cancel_at);
   schedules_hint(e, x->next_schedule_at);
   scan_events_hint(e, x->next_event_at);

@@ -33,7 +33,8 @@ struct declined_work {
 
 /* The effects of one batch. Only its leader accesses them. */
 struct effects {
-  int64_t next_due_at;      /* the earliest due time among the changed records */
+  int64_t next_run_due_at;  /* the earliest due time among the changed runs */
+  int64_t next_due_at;      /* the same for the other records */
   int64_t next_cancel_at;   /* the same for flows with members to cancel */
   int64_t next_schedule_at; /* the same for schedules, in clock time */
   int64_t next_event_at;    /* the same for published events and their listeners */

@@ -82,15 +82,22 @@ static void run_reads(struct engine *e, struct call *const *calls, uint32_t coun
   struct arena arena;
   arena_init(&arena);
   struct read *reads = ARENA_ARRAY(&arena, struct read, count);
+  uint32_t read_count = 0;
   for (uint32_t i = 0; i < count; i++) {
     struct call *c = calls[i];
-    reads[i] = (struct read){
+    if (op_watches(c->op)) wait_begin_look(e, c);
+    if (op_watches(c->op) && wait_end_from_cache(e, c, c->caller, &arena)) {
+      c->rc = FF_OK;
+      c->found = true;
+      wait_end_look(e, c);
+      continue;
+    }
+    struct read *read = &reads[read_count++];
+    *read = (struct read){
         .op = c->op, .args = c->args, .caller = c->caller, .user = c, .on_done = finish_read};
-    if (!op_watches(c->op)) continue;
-    wait_begin_look(e, c);
-    wait_plan_read(c, &arena, &reads[i]);
+    if (op_watches(c->op)) wait_plan_read(e, c, &arena, read);
   }
-  read_batch_run(e, reads, count, &arena);
+  read_batch_run(e, reads, read_count, &arena);
   arena_fini(&arena);
 }
 

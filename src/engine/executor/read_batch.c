@@ -3,9 +3,11 @@
  */
 #include "engine/executor/read_batch.h"
 
+#include "engine/common/clock.h"
 #include "engine/common/counts.h"
 #include "engine/executor/call.h"
 #include "engine/executor/read.h"
+#include "record/key_hash.h"
 
 struct read_batch {
   struct engine *engine;
@@ -113,6 +115,40 @@ static void run_with_known_run(struct engine *e, struct read *r) {
   INVARIANT(l->get_count == 1 && !l->scan_count);
   l->gets->record = r->known_run;
   run_loaded(e, r, r->known_run->last_mutation_at);
+}
+
+static bool find_row(const struct read_loads *rows, struct record_get *get) {
+  for (const struct record_get *g = rows->gets; g < rows->gets + rows->get_count; g++) {
+    if (g->kind != get->kind || !record_key_equal(g->kind, g->key, get->key)) continue;
+    get->record = g->record;
+    return true;
+  }
+  return false;
+}
+
+static bool find_range(const struct read_loads *rows, struct record_scan *scan) {
+  for (const struct record_scan *s = rows->scans; s < rows->scans + rows->scan_count; s++) {
+    if (s->index != scan->index || s->after != scan->after ||
+        !record_equal(index_infos[s->index].kind, s->from, scan->from))
+      continue;
+    *scan = *s;
+    return true;
+  }
+  return false;
+}
+
+void read_run_on_rows(struct engine *e, struct read *r, const struct read_loads *rows,
+                      struct arena *arena) {
+  struct read_loads *l = &r->loads;
+  begin_read(&(struct read_batch){e, arena, ARENA_NEW(arena, struct read *), 0, NULL}, r);
+  for (int round = 0; r->rc == FF_MISS && round < READ_ROUNDS_MAX; round++) {
+    overlay_wants(r->overlay, &l->gets, &l->get_count, &l->scans, &l->scan_count);
+    for (uint32_t i = 0; i < l->get_count; i++)
+      if (!find_row(rows, &l->gets[i])) return;
+    for (uint32_t i = 0; i < l->scan_count; i++)
+      if (!find_range(rows, &l->scans[i])) return;
+    run_loaded(e, r, store_now(e));
+  }
 }
 
 static void run_round(struct read_batch *b) {

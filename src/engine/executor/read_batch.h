@@ -43,5 +43,7 @@ struct read {
 };
 
 void read_batch_run(struct engine *, struct read *, uint32_t count, struct arena *);
+/* Runs a read on these rows and complete ranges instead of the store. Its rc is FF_MISS if it needs others. */
+void read_run_on_rows(struct engine *, struct read *, const struct read_loads *, struct arena *);
 
 #endif

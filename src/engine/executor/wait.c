@@ -84,6 +84,7 @@ void wait_fini(struct call *call) {
   subscribe_end(call);
   run_watch_end(call);
   buffer_fini(&call->seen_rows);
+  watch_cache_fini(&call->watch_cache);
 }
 
 static void clear_result(struct call *call) {
@@ -119,18 +120,26 @@ static void save_run_and_versions(void *user, const struct read_loads *loads) {
   }
 }
 
+static void save_rows_and_versions(void *user, const struct read_loads *loads) {
+  struct call *call = user;
+  watch_save_versions(call, loads);
+  watch_cache_add_loads(&call->watch_cache, loads);
+}
+
 static bool wants_result(const struct call *call) {
   return call->op == OP_wait_execution &&
          ((const struct ff_wait_execution_args *)call->args)->with_result;
 }
 
-void wait_plan_read(struct call *call, struct arena *arena, struct read *read) {
+void wait_plan_read(struct engine *e, struct call *call, struct arena *arena, struct read *read) {
   clear_result(call);
   buffer_clear(&call->seen_rows);
   read->op = call->op;
   read->args = call->args;
   read->user = call;
-  read->on_loaded = watch_save_versions;
+  watch_cache_clear_loads(&call->watch_cache);
+  bool caches = e->is_remote && (call->op == OP_read_reply || call->op == OP_read_run_stream);
+  read->on_loaded = caches ? save_rows_and_versions : watch_save_versions;
   if (call->op == OP_wait_execution) {
     struct ff_describe_execution_args *args = ARENA_NEW(arena, struct ff_describe_execution_args);
     args->size = sizeof *args;
@@ -198,13 +207,28 @@ bool wait_take_result(struct call *call, const void *result) {
   return page->events.count || page->ended;
 }
 
+bool wait_end_from_cache(struct engine *e, struct call *call, const struct caller *caller,
+                         struct arena *arena) {
+  struct read_loads rows;
+  if (!watch_cache_merge(&call->watch_cache, &rows, arena)) return false;
+  struct read read = {.op = call->op, .args = call->args, .caller = caller};
+  read_run_on_rows(e, &read, &rows, arena);
+  clear_result(call);
+  return read.rc == FF_OK && wait_take_result(call, read.result);
+}
+
 /* Only a read batch reports the rows that it loaded, with their versions and the result. */
 static enum ff_rc look_by_read(struct engine *e, struct call *call, bool *over,
                                struct ff_error *error) {
   struct read read = {.caller = caller_current()};
   struct arena arena;
   arena_init(&arena);
-  wait_plan_read(call, &arena, &read);
+  *over = wait_end_from_cache(e, call, read.caller, &arena);
+  if (*over) {
+    arena_fini(&arena);
+    return FF_OK;
+  }
+  wait_plan_read(e, call, &arena, &read);
   if (e->is_remote || wants_result(call)) {
     read_batch_run(e, &read, 1, &arena);
     if (read.rc != FF_OK && error) *error = read.error;

@@ -313,6 +313,7 @@ void watch_add(struct engine *e, struct call *call) {
   call->state = CALL_WAITING;
   call->is_outdated = false;
   call->looked_run = call->finished_run;
+  watch_cache_begin_look(&call->watch_cache);
   call->look_id = 0;
   call->hints_before = executor_of(e)->service.hint_count;
   list_push(watch_bucket(e, call->watched), call);

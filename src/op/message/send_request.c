@@ -96,6 +96,13 @@ static enum ff_rc read_prepare(const struct op_config *config, const void *args,
   return check_key(a->idempotency_key, e);
 }
 
+static void read_declare(struct declare *d, const void *args, const void *prep) {
+  const struct ff_read_reply_args *a = args;
+  struct inbound_request key = key_of(*(const struct exec_id *)prep, a->name, a->idempotency_key);
+  declare_prepared_execution(d, args, prep);
+  declare_get(d, RECORD_KIND_inbound_request, &key);
+}
+
 static enum ff_rc read_run(struct tx *tx, const void *args, const void *prep, void *result,
                            struct ff_error *e) {
   const struct ff_read_reply_args *a = args;
@@ -122,5 +129,5 @@ static enum ff_rc read_run(struct tx *tx, const void *args, const void *prep, vo
   return FF_OK;
 }
 
-const struct op_code op_code_read_reply = {sizeof(struct exec_id), read_prepare,
-                                           declare_prepared_execution, read_run};
+const struct op_code op_code_read_reply = {sizeof(struct exec_id), read_prepare, read_declare,
+                                           read_run};

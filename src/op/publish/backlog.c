@@ -5,11 +5,34 @@
 
 /* ---- list_event_work ---- */
 
+enum { LISTENERS_EXPECTED = 4 }; /* the due ones, and the next */
+
+static struct event_delivery deliveries_start(const struct op_config *config,
+                                              struct uuid after_topic) {
+  return (struct event_delivery){.partition = event_topic_key(config, after_topic).partition,
+                                 .topic = after_topic,
+                                 .position = INT64_MAX};
+}
+
+static struct published_event expiry_start(struct kept_events kept) {
+  return (struct published_event){
+      .position = kept.position, .partition = kept.event.partition, .id = kept.event.uuid};
+}
+
+static void declare_work(struct declare *d, const void *args, const void *prep) {
+  const struct list_event_work_args *a = args;
+  struct event_delivery delivery = deliveries_start(declare_config(d), a->after_topic);
+  struct published_event event = expiry_start(a->kept);
+  (void)prep;
+  declare_scan(d, INDEX_walk_event_delivery, &delivery, !uuid_is_nil(a->after_topic),
+               EVENT_WORK_PAGE);
+  declare_scan(d, INDEX_listener_due, &(struct event_listener){0}, false, LISTENERS_EXPECTED);
+  declare_scan(d, INDEX_published_by_position, &event, event.position != 0, 1);
+}
+
 static enum ff_rc list_deliveries(struct tx *tx, struct uuid after_topic,
                                   struct list_event_work_result *r) {
-  struct event_delivery from = {.partition = event_topic_key(tx_config(tx), after_topic).partition,
-                                .topic = after_topic,
-                                .position = INT64_MAX};
+  struct event_delivery from = deliveries_start(tx_config(tx), after_topic);
   struct uuid busy_topic = {{0}};
   struct tx_scan scan;
   TRY(tx_scan_open(tx, INDEX_walk_event_delivery, &from, !uuid_is_nil(after_topic), EVENT_WORK_PAGE,
@@ -71,8 +94,7 @@ static enum ff_rc check_kept(struct tx *tx, const struct published_event *event,
 
 /* The cursor stops before the first event to delete, because deleting can take several commits. */
 static enum ff_rc list_expired(struct tx *tx, struct list_event_work_result *r) {
-  struct published_event from = {
-      .position = r->kept.position, .partition = r->kept.event.partition, .id = r->kept.event.uuid};
+  struct published_event from = expiry_start(r->kept);
   struct event_work due = {ARENA_ARRAY(tx_arena(tx), const void *, EVENT_WORK_PAGE), 0};
   struct tx_scan scan;
   enum ff_rc worst = FF_OK;
@@ -104,7 +126,7 @@ static enum ff_rc list_work(struct tx *tx, const void *args, const void *prep, v
   return worst;
 }
 
-const struct op_code op_code_list_event_work = {0, NULL, NULL, list_work};
+const struct op_code op_code_list_event_work = {0, NULL, declare_work, list_work};
 
 /* ---- find_undelivered ---- */
 

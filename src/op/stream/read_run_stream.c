@@ -1,7 +1,7 @@
 /*
  * read_run_stream: one page of the events of a run. The engine repeats it while the caller waits.
  *
- * The run is read before its frames. A finished run gets no more events, so a page that reaches the
+ * The run is read no later than its frames. A finished run gets no more events, so a page that reaches the
  * last frame after that is the end of the stream.
  */
 #include "op/execution/status.h"
@@ -35,11 +35,25 @@ static enum ff_rc prepare(const struct op_config *config, const void *args, void
   return exec_id_parse(a->execution_id, "execution_id", config->flow_partitions, prep, e);
 }
 
+static bool checks_position(const struct ff_read_run_stream_args *a) {
+  return a->after && (a->verify || a->digest.len);
+}
+
+/* The page's frames follow this position. */
+static struct frame scan_start(struct exec_id run, const struct ff_read_run_stream_args *a) {
+  return (struct frame){.partition = run.partition,
+                        .execution_id = run.uuid,
+                        .attempt_index = RUN_STREAM_ATTEMPT,
+                        .n = checks_position(a) ? a->after - 1 : a->after};
+}
+
 static void declare(struct declare *d, const void *args, const void *prep) {
   const struct ff_read_run_stream_args *a = args;
   struct stream key = run_stream_key(*(const struct exec_id *)prep);
   declare_prepared_execution(d, args, prep);
   declare_get(d, RECORD_KIND_stream, &key);
+  struct frame from = scan_start(*(const struct exec_id *)prep, a);
+  declare_scan(d, INDEX_frame_by_stream, &from, true, FIRST_FRAMES);
   if (text_present(a->run_token)) keystore_declare(d);
 }
 
@@ -84,10 +98,6 @@ static struct ff_str digest_of(struct tx *tx, const struct frame *f) {
   return arena_printf(tx_arena(tx), "%0*x", EVENT_DIGEST_LENGTH, (uint32_t)hash);
 }
 
-static bool checks_position(const struct ff_read_run_stream_args *a) {
-  return a->after && (a->verify || a->digest.len);
-}
-
 static enum ff_rc diverged(const struct ff_read_run_stream_args *a, struct ff_error *e) {
   return error_field(e, FF_CODE_stream_diverged, "after",
                      "event %llu is missing or was replaced, which can happen after a failover or "
@@ -99,17 +109,14 @@ static enum ff_rc read_page(struct tx *tx, const struct execution *x,
                             const struct ff_read_run_stream_args *a, struct page *page,
                             bool *at_end, struct ff_error *e) {
   bool checks = checks_position(a);
-  struct frame from = {.partition = x->partition,
-                       .execution_id = x->id,
-                       .attempt_index = RUN_STREAM_ATTEMPT,
-                       .n = checks ? a->after - 1 : a->after};
+  struct frame from = scan_start(execution_id_of(x), a);
   struct stream key = run_stream_key(execution_id_of(x));
   const struct stream *stream = NULL;
   struct tx_scan scan;
   TRY(tx_get_stream(tx, &key, &stream));
   page->truncated = stream && stream->truncated;
   if (stream && stream->last_n < a->after) return checks ? diverged(a, e) : FF_OK;
-  /* An idle reader costs no scan. Its digest is compared before it gets an event or the end. */
+  /* An idle reader's digest is compared before it gets an event or the end. */
   bool ends_unchecked = a->digest.len && x->lifecycle_phase == FF_lifecycle_phase_terminal;
   if (stream && stream->last_n == a->after && !ends_unchecked) return FF_OK;
   TRY(tx_scan_open(tx, INDEX_frame_by_stream, &from, true, FIRST_FRAMES, &scan));
