@@ -50,6 +50,7 @@ type invocation struct {
 	pending          []*operation // not delivered yet, oldest first
 	withdrawals      []*command   // not sent yet, so that a failing attempt leaves its waits open for the next one
 	cancellation     *cancellation
+	suspension       *earlySuspension
 	branches         []*branch    // unfinished, oldest first
 	root             *branch      // of the task function
 	hasLosers        bool         // a Select has left a branch behind
@@ -251,7 +252,10 @@ func (inv *invocation) start(op *operation) {
 			inv.startAttempt(op)
 			continue
 		}
-		inv.createStep(op, s, inv.commandOf(op, s))
+		cmd := inv.commandOf(op, s)
+		if inv.createStep(op, s, cmd); inv.isLoneWait(op, cmd) {
+			inv.suspendEarly(op)
+		}
 	}
 }
 

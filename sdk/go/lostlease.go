@@ -56,7 +56,7 @@ func (inv *invocation) lose() {
 // loseIfRunning ignores a finished invocation, because the result of its last command shows what happened.
 func (inv *invocation) loseIfRunning() {
 	if inv.outcome == "" {
-		inv.lose()
+		inv.loseUnlessSuspended(inv.lose)
 	}
 }
 

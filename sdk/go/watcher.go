@@ -181,7 +181,7 @@ func (inv *invocation) receiveEvents(events []runEvent) {
 		if event.Type == "cancel" {
 			inv.receiveCancel(event.Reason)
 		} else if event.Type == "lost" && inv.outcome == "" { // See loseIfRunning.
-			inv.loseBecause(event.Reason)
+			inv.loseUnlessSuspended(func() { inv.loseBecause(event.Reason) })
 		}
 		if event.Step != nil {
 			inv.watch.reported = max(inv.watch.reported, event.Step.Seq)

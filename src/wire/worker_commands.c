@@ -230,7 +230,7 @@ static const struct binding *const shapes[FF_command_type_COUNT] = {
           MAY(message, progress.message), MAY(blocked_ms, progress.blocked_ms), STARTED_AFTER),
     SHAPE(expose, MUST(value, expose.value), MUST(name, expose.name),
           MAY(value_types, expose.value_types), MAY(position, expose.position), STARTED_AFTER),
-    SHAPE(suspend, RUNNING, MAY(after, suspend.after), MAY(children, suspend.children),
+    SHAPE(suspend, NAMED_STEP, RUNNING, MAY(after, suspend.after), MAY(children, suspend.children),
           MAY(cancel_seen, suspend.cancel_seen), MAY(known_steps, suspend.known_steps)),
     SHAPE(finish, NAMED_STEP, RUNNING, MAY(value, finish.value),
           MAY(value_types, finish.value_types), FLAGGED(error, finish.error, finish.has_error),

@@ -9,6 +9,7 @@
 #include "op/publish/wait_name.h"
 #include "op/step/cause.h"
 #include "op/step/inbox.h"
+#include "op/tx/contention.h"
 
 /* What a run waits for, in ascending order of interest to a person. */
 enum wait_rank { RANK_NONE, RANK_SLEEP, RANK_LIMIT, RANK_RETRY, RANK_SIGNAL, RANK_APPROVAL };
@@ -160,9 +161,30 @@ enum ff_rc command_suspend_run(struct command_call *c, const struct suspend_comm
   return FF_OK;
 }
 
+static enum ff_rc check(struct command_check *k) {
+  const struct command *a = k->args;
+  return text_present(a->name) ? step_check_name(a->name, a->key, k->e) : FF_OK;
+}
+
+/* The worker has sent this command together with the one that opens the named wait, so it hasn't seen that result.
+ * If the wait was rejected or the run can continue, nothing changes and the worker keeps the lease. */
+static enum ff_rc suspend_for_new_wait(struct command_call *c) {
+  struct step key = step_key_of(c->x, c->args->name, c->args->key);
+  const struct step *wait = NULL;
+  prefetch_open_steps(c);
+  tx_expect_absent(c->tx, RECORD_KIND_step, &key); /* in a dry run, the wait doesn't exist yet */
+  TRY(tx_get_step(c->tx, &key, &wait));
+  if (wait && wait->state == FF_step_state_waiting)
+    TRY(command_suspend_run(c, &c->args->suspend, false));
+  c->result->stay = !c->x->awaits_open_steps;
+  if (c->result->stay) tx_discard(c->tx);
+  return FF_OK;
+}
+
 static enum ff_rc run(struct command_call *c) {
   TRY(command_begin(c));
+  if (text_present(c->args->name)) return suspend_for_new_wait(c);
   return command_suspend_run(c, &c->args->suspend, false);
 }
 
-const struct command_code command_suspend = {NULL, run};
+const struct command_code command_suspend = {check, run};

@@ -43,6 +43,7 @@ export interface Settings {
 
 /** Claims runs, gives them slots and starts their handlers. */
 export class Dispatcher implements Host {
+  readonly suspendsEarly = true;
   /** By lease, until the server has the invocation's last command. */
   readonly held = new Map<string, Invocation>();
   /** Work for the whole worker runs in it, so that no handler inherits another run's context. */

@@ -45,6 +45,7 @@ const LINGER_MIN_STEPS = 50; // with a longer history, a run waits a few times t
 const STAY_CHECK_MS = 250; // how often a parent that stays in its worker checks for a shutdown
 const MIN_HOLD_BACK_MS = 100;
 const MARKED_COMMANDS = ["save_step", "fail_step", "acquire", "start_step", "wait", "start_child"];
+const WAIT_COMMANDS = ["wait", "take_request", "start_child"];
 export const RELEASE_DELAY_MS = 10_000;
 
 /** The runs for which a handler is called once. Only a batch has several. */
@@ -75,6 +76,8 @@ export interface Host {
   endUndecryptable(run: Invocation, error: DecryptionFailed, step?: WireStep): void;
   /** Returns whether the run waits for its children in this worker. Such a run has no slot. */
   setStaying?(run: Invocation, isWanted: boolean): boolean;
+  /** `forget` is enough to end a lease that the server has suspended. An isolated process needs a last command. */
+  readonly suspendsEarly?: boolean;
   forget(run: Invocation): void;
   lendSlot<T>(run: Invocation, wait: () => Promise<T>): Promise<T>;
 }
@@ -156,6 +159,7 @@ export class Invocation {
   #isStayGranted = false;
   #isStaying = false;
   #activeAt = 0;
+  #earlySuspension?: { loss?: LostEvent }; // exists until that command has a result
   #ending?: { end: () => unknown; timers: NodeJS.Timeout[] };
   #onUnwound?: () => void;
 
@@ -421,7 +425,9 @@ export class Invocation {
   async request(type: string, step: Pick<SavedStep, "name" | "key" | "isCleanup">, fields: object, json?: string) {
     if (step.isCleanup && MARKED_COMMANDS.includes(type)) fields = { ...fields, cleanup: true };
     const name = type === "charge" ? undefined : step.name;
-    const result = await this.post(type, { name, key: step.key, started_after: this.delivered, ...fields }, json);
+    const response = this.post(type, { name, key: step.key, started_after: this.delivered, ...fields }, json);
+    if (WAIT_COMMANDS.includes(type) && this.#isLoneWait(step)) this.holdBack(this.#suspendEarly(step, type));
+    const result = await response;
     if (result.error) throw new FlowFabricError(result.error.message, result.error);
     if ("group_size" in fields && fields.group_size) this.#isStayGranted = !!result.stay;
     if (result.step && result.saved) result.step.value_types = (fields as Partial<WireStep>).value_types;
@@ -483,6 +489,7 @@ export class Invocation {
 
   lose(event?: LostEvent): void {
     if (this.isLost || (event && this.outcome)) return; // the run's own last command also causes that event
+    if (event && this.#earlySuspension) return void (this.#earlySuspension.loss = event);
     this.isLost = true;
     if (!this.outcome) {
       this.stop("interrupted");
@@ -681,6 +688,34 @@ export class Invocation {
     const fields = { after: this.history.seen, children, cancel_seen: !!this.cancellation, known_steps: known.length };
     this.host.histories.put(this.claim.run, this.history);
     void this.end("suspended", "suspend", fields);
+  }
+
+  /** Whether the run would be suspended as soon as the server has opened the step. */
+  #isLoneWait(step: StepName): boolean {
+    if (!this.host.suspendsEarly || this.pending.size !== 1 || this.#outstanding > 0) return false;
+    const [wait] = this.pending;
+    if (!wait?.isAwaited || wait.plan.isUnordered || wait.steps.length !== 1 || wait.steps[0] !== step) return false;
+    const hasOtherWork = this.cancellation ?? this.#ending ?? this.calls?.inFlight;
+    const hasRunningCalls = !!this.#abandonedCalls?.size || !!this.snoozedSteps?.length;
+    return !hasOtherWork && !hasRunningCalls && this.history.steps.size < LINGER_MIN_STEPS;
+  }
+
+  /**
+   * Lets the suspension share the commit that opens the wait. The server suspends the run only if the named wait is open
+   * and there is no news. A server that doesn't accept the name returns an error.
+   */
+  async #suspendEarly({ name, key }: StepName, type: string): Promise<void> {
+    const known = [...this.history.steps.values()].filter(({ state }) => state !== "absent");
+    const suspension: { loss?: LostEvent } = (this.#earlySuspension = {});
+    const children = type === "start_child" ? 1 : MAX_STEPS;
+    const fields = { name, key, after: this.history.seen, children, known_steps: known.length };
+    const result = await this.post("suspend", fields);
+    this.#earlySuspension = undefined;
+    if (this.outcome) return;
+    if (result.error ?? result.stay) return suspension.loss && this.lose(suspension.loss);
+    this.host.histories.put(this.claim.run, this.history);
+    this.stop("suspended");
+    this.host.forget(this);
   }
 
   #setStaying(isWanted: boolean): boolean {

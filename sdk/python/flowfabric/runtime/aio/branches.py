@@ -348,6 +348,9 @@ class Branches:
         self._timeouts = self._timeouts or Timeouts(self._invocation, self._loop.loop, self._note_timed_out)
         self._timeouts.add(timer, callback, args)
 
+    def has_timeouts(self) -> bool:
+        return bool(self._timeouts and self._timeouts.has_timers())
+
     def save_timeouts(self) -> bool:
         return bool(self._timeouts and self._timeouts.save())
 

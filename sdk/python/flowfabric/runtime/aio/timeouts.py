@@ -115,6 +115,9 @@ class Timeouts:
             if step and (timer.key or not (timer.branch and is_busy(timer.branch))):  # or else it limits I/O
                 self._open(timer, key)
 
+    def has_timers(self) -> bool:
+        return bool(self._timers)
+
     def save(self) -> bool:
         """Returns whether there was a timer to save."""
         unsaved = [(timer, key) for timer, key in self._unsaved() if not timer.limits_one_attempt()]

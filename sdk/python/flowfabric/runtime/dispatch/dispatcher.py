@@ -20,7 +20,7 @@ from ..execution.session import Session
 from ..execution.stragglers import Straggler
 from ..liveness.health import Health
 from ..liveness.leases import Leases
-from ..liveness.lost_leases import LostLeases
+from ..liveness.lost_leases import LostLeases, has_running_calls
 from ..machine.ending import release
 from ..machine.history import Fields
 from ..machine.invocation import Invocation
@@ -524,6 +524,16 @@ class Dispatcher(BaseHost):
         if self._is_stopping or self.client.clock_stands:
             return False
         return all(slots.free() > 0 for slots in self._slots.values())
+
+    def may_suspend_early(self, invocation: Invocation) -> bool:
+        held = self._held.get(invocation.lease)
+        return held is not None and not has_running_calls(*held)
+
+    def note_suspended(self, invocation: Invocation) -> None:
+        """The lease has already ended, so no command is left that could carry a claim."""
+        if claim := self.free_slots([invocation.lease]):
+            self.accept(claim, [])
+        self.drop_leases([invocation.lease])
 
     def set_staying(self, invocation: Invocation, is_wanted: bool) -> bool:
         """Returns whether the run waits for its children in this worker. Such a run lends its slot."""

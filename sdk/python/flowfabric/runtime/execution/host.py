@@ -77,6 +77,13 @@ class BaseHost:
         self.send(command)
         return answered.wait
 
+    def may_suspend_early(self, invocation: Invocation) -> bool:
+        """Only the process that holds a lease can end it without a last command (early_suspension.py)."""
+        return False
+
+    def note_suspended(self, invocation: Invocation) -> None:
+        raise NotImplementedError
+
     def refresh(self, invocation: Invocation) -> None:
         self.pool.run(lambda: invocation.receive_steps(self._read_steps(invocation), is_refresh=True))
 

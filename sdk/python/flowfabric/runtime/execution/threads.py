@@ -76,6 +76,9 @@ class Threads:
     def has_other_branches(self) -> bool:
         return self._has_other_threads
 
+    def has_timeouts(self) -> bool:
+        return False
+
     def save_timeouts(self) -> bool:
         return False
 

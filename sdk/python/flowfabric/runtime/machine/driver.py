@@ -34,6 +34,10 @@ class Driver(Protocol):
 
     def has_other_branches(self) -> bool: ...
 
+    def has_timeouts(self) -> bool:
+        """Whether the function has timers of its own, which a suspension may have to save."""
+        ...
+
     def save_timeouts(self) -> bool:
         """Called before a suspension. Returns True if it has opened sleeps for the function's own timers."""
         ...

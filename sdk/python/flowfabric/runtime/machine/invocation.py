@@ -22,6 +22,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager
 from types import MappingProxyType
 from typing import Any, Protocol
 
@@ -40,6 +41,7 @@ from .backoff_wait import BackoffWait
 from .cancel_delivery import CancelDelivery
 from .cancellation import CANCEL_STEP, cancel_step_id, has_effect, is_caused_by_request, note_handled_error
 from .driver import Driver
+from .early_suspension import is_lone_wait, start_and_suspend
 from .history import Fields, History, Step, StepId, UndecryptableStep, is_same_json, read_step, read_value
 from .interruptions import Interruptions
 from .operations import ChildResult, FunctionStep, Operation
@@ -79,7 +81,10 @@ class Host(Protocol):
     def watch(self, invocation: Invocation) -> None: ...
     def refresh(self, invocation: Invocation) -> None: ...
     def end_undecryptable(self, invocation: Invocation, problem: DecryptionFailed, step: Step | None) -> None: ...
+    def group_commands(self) -> AbstractContextManager[None]: ...
     def may_linger(self) -> bool: ...
+    def may_suspend_early(self, invocation: Invocation) -> bool: ...
+    def note_suspended(self, invocation: Invocation) -> None: ...
     def set_staying(self, invocation: Invocation, is_wanted: bool) -> bool: ...
     def forget(self, invocation: Invocation) -> None: ...
     def settle(self, invocation: Invocation) -> None: ...
@@ -120,6 +125,7 @@ class Invocation:
     stop_notice: StopNotice | None = None  # a stopping worker replaces it without the lock
     is_paused = False  # the watcher sets it without the lock
     is_lost = False
+    deferred_losses: list[Callable[[], None]] | None = None  # while an early `suspend` has no result
     open_histories = 0  # chat histories that an agent writes after a cancellation; a stopping worker waits for them
     loss_reason: str | None = None  # known only if an event has reported the loss
     failed_steps: FailedSteps | None = None  # in an `after_failure` handler
@@ -479,7 +485,10 @@ class Invocation:
         if self.scheduled:
             scheduled, self.scheduled = self.scheduled, {}
             for operation in scheduled:
-                self.start(operation)
+                if is_lone_wait(self, operation) and not self._has_work_before_suspending():
+                    start_and_suspend(self, operation)
+                else:
+                    self.start(operation)
         return self.wait_for_outcomes()
 
     def _advance_cancellation(self, cancellation: CancelDelivery) -> float | None:
@@ -621,6 +630,10 @@ class Invocation:
         fields = {"after": self.history.seen, "children": children, "cancel_seen": self.cancel_reason is not None}
         self.end("suspend", {**fields, "known_steps": len(self.history.steps)})
         return None
+
+    def _has_work_before_suspending(self) -> bool:
+        may_linger = len(self.history.steps) + 1 >= LINGER_MIN_STEPS and self.host.may_linger()
+        return bool(may_linger or self._interruptions or self._abandoned_attempts) or self._release_delay_ms is not None
 
     def _backoff_s(self) -> float:
         """A cancellation request is saved, so its cleanup can resume in another invocation."""
@@ -887,7 +900,10 @@ class Invocation:
     def lose(self, reason: str | None = None) -> None:
         with self.lock:
             self.loss_reason = self.loss_reason or reason
-            self._lose()
+            if self.deferred_losses is None:
+                self._lose()
+            else:  # the suspension itself may have ended the lease
+                self.deferred_losses.append(self._lose)
 
     def check_ending(self, result: Fields) -> None:
         """If the server rejects the last command, the run must not stay leased."""
