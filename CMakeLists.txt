@@ -130,7 +130,7 @@ set(layers base record op wire store engine client api worker server open)
 set(objects)
 foreach(layer ${layers})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS src/${layer}/*.c)
-  list(FILTER sources EXCLUDE REGEX "/store/(postgres|valkey|linked|hints\\.|recall\\.|tree_cache\\.)") # modules
+  list(FILTER sources EXCLUDE REGEX "/store/(postgres|valkey|linked|hints\\.|recall[._]|tree_cache\\.)") # modules
   list(FILTER sources EXCLUDE REGEX "/os/(windows|bundled)/|/os/posix/user\\.c") # other systems; ff alone
   list(FILTER sources EXCLUDE REGEX "/base/net/tls\\.c") # needs libssl: see below
   if(sources)
@@ -217,7 +217,7 @@ if(SSL_FOUND)
 endif()
 
 add_library(ff_store_shared OBJECT EXCLUDE_FROM_ALL src/store/answer.c src/store/format.c src/store/hints.c
-  src/store/log_cursor.c src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/sql.c src/store/btree.c
+  src/store/log_cursor.c src/store/mark_value.c src/store/pack.c src/store/recall.c src/store/recall_rows.c src/store/sql.c src/store/btree.c
   src/store/slab.c src/store/tree_cache.c)
 target_link_libraries(ff_store_shared PRIVATE ff_options PkgConfig::NETTLE Threads::Threads)
 

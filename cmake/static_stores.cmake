@@ -3,7 +3,7 @@
 set(FF_LIBPQ_DIR ${PROJECT_SOURCE_DIR}/build/libpq-${CMAKE_SYSTEM_PROCESSOR} CACHE PATH "static libraries of libpq")
 
 add_library(ff_linked_stores OBJECT src/store/linked/stores.c src/store/linked/name_services.c
-  src/store/hints.c src/store/recall.c src/store/tree_cache.c)
+  src/store/hints.c src/store/recall.c src/store/recall_rows.c src/store/tree_cache.c)
 target_link_libraries(ff_linked_stores PRIVATE ff_options)
 target_link_libraries(ff PRIVATE ff_linked_stores)
 

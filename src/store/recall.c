@@ -16,6 +16,7 @@
 
 #define ENTRIES 16384u /* a power of two: more than one engine's workers hold leases */
 #define ROW_MAX 4096u  /* bytes of a packed row */
+#define RUN_ROWS_MAX_BYTES ((size_t)32 << 20) /* of all runs */
 #define HEADS_MAX 1024u /* of one range */
 #define RANK_SIZE 30u  /* of the order within a range: priority, time, partition, id */
 
@@ -34,6 +35,9 @@ struct entry {
   struct packed *row;    /* inside this entry; NULL = known to be absent */
   struct heads *heads;   /* of a range, else NULL */
   struct heads *head_of; /* of a row among them, else NULL */
+  struct recall_rows *rows; /* of a run */
+  bool wants_rows;
+  bool is_resting; /* a run that is neither leased nor ready */
   uint8_t rank[RANK_SIZE];
   uint8_t name[];
 };
@@ -43,6 +47,7 @@ struct recall {
   bool keeps_heads;
   uint32_t newest; /* the ring's next place */
   uint32_t count;
+  size_t rows_bytes;
   struct entry *buckets[ENTRIES], *ring[ENTRIES];
   struct tree_cache tree; /* only for scans, so it is empty until it has a range */
 };
@@ -179,7 +184,15 @@ static struct entry **find(struct recall *r, const struct name *name, uint64_t h
   return at;
 }
 
-static void entry_free(struct entry *gone) {
+static void drop_rows(struct recall *r, struct entry *run) {
+  if (!run->rows) return;
+  r->rows_bytes -= recall_rows_bytes(run->rows);
+  recall_rows_free(run->rows);
+  run->rows = NULL;
+}
+
+static void entry_free(struct recall *r, struct entry *gone) {
+  drop_rows(r, gone);
   if (gone->heads) free(gone->heads->rows);
   free(gone->heads);
   free(gone);
@@ -192,7 +205,7 @@ static void drop(struct recall *r, struct entry **at) {
   *at = gone->next;
   r->ring[gone->place] = NULL;
   r->count--;
-  entry_free(gone);
+  entry_free(r, gone);
 }
 
 static struct entry *entry_new(const struct name *name, enum record_kind kind, const void *record) {
@@ -205,6 +218,8 @@ static struct entry *entry_new(const struct name *name, enum record_kind kind, c
   memcpy(new->name, name->ptr, name->len);
   if (!record) return new;
   new->version = ((const struct record_head *)record)->version;
+  new->is_resting = kind == RECORD_KIND_execution && recall_is_resting(record);
+  new->wants_rows = kind == RECORD_KIND_execution && recall_rows_are_useful(record);
   new->row = (struct packed *)((uint8_t *)new + head);
   pack_write(kind, record, &plan, new->row);
   return new;
@@ -231,6 +246,10 @@ static struct entry *put(struct recall *r, const struct name *name, enum record_
   if (*at && new && new->row && (*at)->version > new->version) {
     free(new);
     return NULL;
+  }
+  if (*at && new) {
+    new->rows = (*at)->rows;
+    (*at)->rows = NULL;
   }
   if (*at) drop(r, at);
   if (!new) return NULL;
@@ -262,7 +281,7 @@ void recall_forget_all(struct recall *r) {
     if (!gone) continue;
     r->ring[gone->place] = r->buckets[gone->hash % ENTRIES] = NULL;
     r->count--;
-    entry_free(gone);
+    entry_free(r, gone);
   }
   pthread_mutex_unlock(&r->lock);
 }
@@ -293,6 +312,69 @@ bool recall_row(struct recall *r, enum record_kind kind, const void *key, int64_
   name_end(&name);
   return known != NULL;
 }
+
+/* ---- the rows of runs ---- */
+
+static struct entry **find_run(struct recall *r, const struct execution *key) {
+  struct name name;
+  name_row(&name, RECORD_KIND_execution, key, 0);
+  struct entry **at = find(r, &name, hash_of(&name));
+  name_end(&name);
+  return at;
+}
+
+static const struct recall_rows *rows_of(struct recall *r, const struct execution *run) {
+  const struct entry *known = *find_run(r, run);
+  return known && known->version == run->head.version ? known->rows : NULL;
+}
+
+bool recall_run_row(struct recall *r, const struct execution *run, struct record_get *get,
+                    struct arena *arena) {
+  pthread_mutex_lock(&r->lock);
+  bool known = recall_rows_get(rows_of(r, run), run, get, arena);
+  pthread_mutex_unlock(&r->lock);
+  return known;
+}
+
+bool recall_run_scan(struct recall *r, const struct execution *run, struct record_scan *s,
+                     struct arena *arena, struct recalled_range *range) {
+  pthread_mutex_lock(&r->lock);
+  bool known = recall_rows_scan(rows_of(r, run), run, s, arena, range);
+  pthread_mutex_unlock(&r->lock);
+  return known;
+}
+
+/* `record` is NULL if the row is gone or unknown. The lock is held. */
+static void learn_run_row(struct recall *r, enum record_kind kind, const void *key,
+                          const void *record) {
+  struct execution owner;
+  struct entry *run = recall_rows_owner(kind, key, &owner) ? *find_run(r, &owner) : NULL;
+  if (!run || !(run->rows || run->wants_rows)) return;
+  r->rows_bytes -= recall_rows_bytes(run->rows);
+  if (record) recall_rows_put(&run->rows, kind, record);
+  else recall_rows_remove(run->rows, kind, key);
+  r->rows_bytes += recall_rows_bytes(run->rows);
+  if (r->rows_bytes <= RUN_ROWS_MAX_BYTES) return;
+  for (uint32_t place = r->newest; r->rows_bytes > RUN_ROWS_MAX_BYTES / 4 * 3; place++)
+    if (r->ring[place % ENTRIES]) drop_rows(r, r->ring[place % ENTRIES]);
+}
+
+bool recall_forget_outdated(struct recall *r, const struct execution *const *loaded,
+                            uint32_t count) {
+  bool was_resting = false;
+  pthread_mutex_lock(&r->lock);
+  for (uint32_t i = 0; i < count; i++) {
+    if (loaded[i]->head.version == 1) continue;
+    struct entry **at = find_run(r, loaded[i]);
+    if (!*at || (*at)->version >= loaded[i]->head.version) continue;
+    was_resting |= (*at)->is_resting;
+    drop(r, at);
+  }
+  pthread_mutex_unlock(&r->lock);
+  return was_resting;
+}
+
+/* ---- ranges ---- */
 
 static bool is_of_ranges(const struct record_scan *s) {
   return s->index == INDEX_execution_eligible && !s->after && !s->backwards;
@@ -476,20 +558,26 @@ static void learn_range(struct recall *r, const struct record_scan *s) {
   name_end(&name);
 }
 
-/* Who leases will end, renew or report: few others change it meanwhile. */
+/* A leased run will be ended, renewed or reported on, and a waiting run will be woken. Each claim of a parent reads the
+ * results of its finished children. */
+static bool is_worth_keeping(const struct execution *x) {
+  if (x->ownership_state == FF_ownership_state_leased) return true;
+  if (x->lifecycle_phase != FF_lifecycle_phase_terminal) return recall_rows_are_useful(x);
+  return !uuid_is_nil(x->parent_id);
+}
+
 static void learn_execution(struct recall *r, const struct record_write *w, bool applied) {
   const struct execution *x = w->record;
   bool stays = w->kind != RECORD_DELETE;
   bool eligible = stays && x->eligibility_state == FF_eligibility_state_eligible_now;
-  bool leased = applied && stays && x->ownership_state == FF_ownership_state_leased;
+  bool keeps = applied && stays && is_worth_keeping(x);
   struct name name;
   for (size_t i = 0; r->keeps_heads && stays && i < ARRAY_LEN(claim_ranges); i++)
     if (index_matches(claim_ranges[i], x)) learn_claim_range(r, claim_ranges[i], x, false);
   if (w->kind != RECORD_INSERT) {
-    name_row(&name, RECORD_KIND_execution, x, 0);
-    struct entry *known = *find(r, &name, hash_of(&name));
+    struct entry *known = *find_run(r, x);
     if (known) heads_leave(known);
-    name_end(&name);
+    if (known && known->version != w->base_version) drop_rows(r, known);
   }
   if (eligible && applied && r->keeps_heads) {
     if (learn_head(r, x)) return;
@@ -498,8 +586,8 @@ static void learn_execution(struct recall *r, const struct record_write *w, bool
     forget(r, &name);
     name_end(&name);
   }
-  if (leased || w->kind != RECORD_INSERT)
-    (void)learn_row(r, RECORD_KIND_execution, x, 0, x, leased, NULL);
+  if (keeps || w->kind != RECORD_INSERT)
+    (void)learn_row(r, RECORD_KIND_execution, x, 0, x, keeps, NULL);
 }
 
 void recall_loaded(struct recall *r, const struct record_get *gets, uint32_t get_count,
@@ -508,8 +596,12 @@ void recall_loaded(struct recall *r, const struct record_get *gets, uint32_t get
   for (uint32_t i = 0; i < get_count && epoch >= 0; i++)
     if (is_kept(r, gets[i].kind) && !gets[i].unreadable)
       (void)learn_row(r, gets[i].kind, gets[i].key, epoch, gets[i].record, true, NULL);
+  for (uint32_t i = 0; i < get_count; i++)
+    if (gets[i].record) learn_run_row(r, gets[i].kind, gets[i].record, gets[i].record);
   for (uint32_t i = 0; i < scan_count; i++) {
     const struct record_scan *s = &scans[i];
+    for (uint32_t k = 0; k < s->count && s->count <= RECALL_ROWS_MAX; k++)
+      learn_run_row(r, index_infos[s->index].kind, s->records[k], s->records[k]);
     if (is_of_ranges(s)) learn_range(r, s);
     else if (r->keeps_heads && s->listing) learn_listing(r, s->listing);
     else if (r->keeps_heads && is_claim_range(s))
@@ -533,6 +625,11 @@ void recall_applied(struct recall *r, const struct store_group *g, bool applied,
     if (w->record_kind == RECORD_KIND_execution) learn_execution(r, w, applied);
     if (r->tree.ranges.count && w->record_kind != RECORD_KIND_named_limit)
       tree_cache_add_write(&r->tree, w);
+  }
+  for (uint32_t i = 0; i < g->changes.write_count; i++) { /* after their runs */
+    const struct record_write *w = &g->changes.writes[i];
+    learn_run_row(r, w->record_kind, w->record,
+                  applied && w->kind != RECORD_DELETE ? w->record : NULL);
   }
   if (!applied || tree_cache_bytes(&r->tree) > TREE_CACHE_MAX_BYTES) forget_tree(r);
   pthread_mutex_unlock(&r->lock);

@@ -113,12 +113,18 @@ static enum ff_rc reject_worker_ahead_of_store(struct command_call *c) {
                      (unsigned long long)c->x->steps_saved);
 }
 
+/* A worker sends these commands only for steps that its history lacks, unless it repeats a request. */
+static bool creates_step(enum ff_command_type type) {
+  return type == FF_command_type_save_step || type == FF_command_type_wait ||
+         type == FF_command_type_start_child || type == FF_command_type_take_signals ||
+         type == FF_command_type_take_request || type == FF_command_type_reply;
+}
+
 enum ff_rc command_begin_step(struct command_call *c, struct ff_str name, enum ff_step_kind kind) {
   TRY(command_begin(c));
   TRY(reject_worker_ahead_of_store(c));
-  c->step = (struct step_call){.tx = c->tx,
-                               .handle = &c->prep->handle,
-                               .is_likely_new = c->args->type == FF_command_type_save_step};
+  c->step = (struct step_call){
+      .tx = c->tx, .handle = &c->prep->handle, .is_likely_new = creates_step(c->args->type)};
   TRY(step_call_read(&c->step, name, c->args->key, c->e));
   const struct step *s = c->step.stored;
   if (!s || s->saved || kind == FF_step_kind_COUNT || step_kind_of(s) == kind) return FF_OK;
@@ -190,6 +196,9 @@ static void declare(struct declare *d, const void *args, const void *prep) {
   if (a->type == FF_command_type_save_step)
     p->delegate->declare(d, p->delegate_args, p->delegate_prep);
   else declare_prepared_execution(d, args, prep);
+  if (a->type != FF_command_type_save_step && creates_step(a->type))
+    step_declare_new(d, p->handle.execution, a->name, a->key);
+  if (a->type == FF_command_type_emit) p->delegate->declare(d, p->delegate_args, p->delegate_prep);
   if (a->type == FF_command_type_expose) command_declare_expose(d, a, p->handle.execution);
   command_declare_received(d, a->received, p->handle.execution);
 }

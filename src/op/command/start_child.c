@@ -66,6 +66,7 @@ static enum ff_rc start_run(struct tx *tx, const void *args, const void *prep, v
     struct step at = step_key_of(c.read, a->name, a->key);
     id = child_id(tx_arena(tx), &at, c.read->replay_count);
     struct execution child = {.partition = at.partition, .id = id};
+    tx_expect_absent(tx, RECORD_KIND_execution, &child);
     enum ff_rc worst = tx_get_execution(tx, &child, &there);
     const struct registered_task *task;
     tx_note(task_find(tx, a->execution_kind, &task), &worst);

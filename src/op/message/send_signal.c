@@ -44,6 +44,7 @@ enum ff_rc signal_was_sent(struct tx *tx, const struct execution *x, struct ff_s
                            bool *was_sent) {
   struct sent_key at = {.partition = x->partition, .execution_id = x->id, .idempotency_key = key};
   const struct sent_key *sent = NULL;
+  if (text_nonempty(key)) tx_expect_absent(tx, RECORD_KIND_sent_key, &at);
   if (text_nonempty(key)) TRY(tx_get_sent_key(tx, &at, &sent));
   *was_sent = sent != NULL;
   return FF_OK;
@@ -171,7 +172,12 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
 static void declare(struct declare *d, const void *args, const void *prep) {
   const struct exec_id *id = prep;
   struct step first = {.partition = id->partition, .execution_id = id->uuid};
+  struct sent_key sent = {
+      .partition = id->partition,
+      .execution_id = id->uuid,
+      .idempotency_key = ((const struct ff_send_signal_args *)args)->idempotency_key};
   declare_prepared_execution(d, args, prep);
+  if (sent.idempotency_key.len) declare_get_absent(d, RECORD_KIND_sent_key, &sent);
   declare_scan(d, INDEX_step_open, &first, false, OPEN_WAITS_EXPECTED);
 }
 

@@ -82,6 +82,7 @@ enum ff_rc event_record_receipt(struct tx *tx, const struct published_event *eve
   /* Another engine may be deleting the event, and nothing would delete this receipt afterwards. */
   if (event_expires_at(event->position) - RECEIPT_MARGIN_MS < tx_now(tx)) return FF_OK;
   bool has_new_id = effect == EFFECT_STARTED;
+  if (effect == EFFECT_WOKEN) tx_expect_absent(tx, RECORD_KIND_event_receipt, &key);
   if (!has_new_id) TRY(tx_get_event_receipt(tx, &key, &stored));
   if (stored) return FF_OK;
   struct event_receipt *receipt = tx_insert_new_event_receipt(tx, &key);

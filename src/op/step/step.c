@@ -224,15 +224,20 @@ enum ff_rc step_call_save(struct step_call *c, struct ff_bytes result, struct ff
 }
 
 /* Most runs are in their first generation, so the step is loaded in the same round as its run. */
+void step_declare_new(struct declare *d, struct exec_id run, struct ff_str name,
+                      struct ff_str key) {
+  struct step step = {.partition = run.partition,
+                      .execution_id = run.uuid,
+                      .name = name,
+                      .step_key = text_nonempty(key) ? key : TEXT_LIT("")};
+  declare_get_absent(d, RECORD_KIND_step, &step);
+}
+
 static void save_declare(struct declare *d, const void *args, const void *prep) {
   const struct ff_save_step_args *a = args;
   const struct handle_body *handle = prep;
-  struct step key = {.partition = handle->execution.partition,
-                     .execution_id = handle->execution.uuid,
-                     .name = a->name,
-                     .step_key = text_nonempty(a->key) ? a->key : TEXT_LIT("")};
   declare_execution(d, handle->execution);
-  declare_get_absent(d, RECORD_KIND_step, &key);
+  step_declare_new(d, handle->execution, a->name, a->key);
 }
 
 static enum ff_rc save_run(struct tx *tx, const void *args, const void *prep, void *result,

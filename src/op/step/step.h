@@ -43,6 +43,8 @@ struct step_call {
 };
 enum ff_rc step_call_prepare(const struct op_config *, const struct ff_handle *, struct ff_str name,
                              struct ff_str key, void *prep, struct ff_error *) MUST_USE;
+/* Declares a step that the call will probably create. */
+void step_declare_new(struct declare *, struct exec_id run, struct ff_str name, struct ff_str key);
 /* Do all reads before step_call_write. */
 enum ff_rc step_call_read(struct step_call *, struct ff_str name, struct ff_str key,
                           struct ff_error *) MUST_USE;

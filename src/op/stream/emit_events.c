@@ -198,6 +198,7 @@ static enum ff_rc emit_in_step(struct tx *tx, const struct execution *x,
   const struct step *step = NULL;
   const struct step_output *stored = NULL;
   struct stream *s;
+  if (!x->open_steps) tx_expect_absent(tx, RECORD_KIND_step, &step_key);
   TRY(tx_get_step(tx, &step_key, &step));
   TRY(tx_get_step_output(tx, &key, &stored));
   bool same_step = stored && stored->generation == x->generation;

@@ -262,10 +262,13 @@ void postgres_absence_loaded(struct postgres_session *c, const struct record_get
   }
 }
 
-static bool is_handover(const struct record_write *w) {
+static bool is_handover(struct postgres_session *c, const struct record_write *w) {
   const struct execution *run = w->record;
-  return w->kind == RECORD_INSERT && w->record_kind == RECORD_KIND_execution &&
-         run->ownership_state == FF_ownership_state_leased;
+  if (w->record_kind != RECORD_KIND_execution || run->ownership_state != FF_ownership_state_leased)
+    return false;
+  if (w->kind == RECORD_INSERT) return true;
+  const struct execution *before = run->last_wait_seq ? postgres_seen_run(c, run) : NULL;
+  return before && recall_is_resting(before);
 }
 
 void postgres_absence_applied(struct postgres_session *c, const struct record_changes *changes) {
@@ -277,7 +280,7 @@ void postgres_absence_applied(struct postgres_session *c, const struct record_ch
     struct ready_line line;
     if (w->kind != RECORD_DELETE && ready_line_of(w->record_kind, w->record, &line))
       set_hint(a, busy_lane_hash(line.lane_id), true);
-    if (is_handover(w)) a->handed_over_us = clock_monotonic_us();
+    if (is_handover(c, w)) a->handed_over_us = clock_monotonic_us();
     set_hint(a, record_key_hash(w->record_kind, w->record), w->kind != RECORD_DELETE);
     for (size_t k = 0; w->record_kind == RECORD_KIND_execution && k < ARRAY_LEN(queues); k++)
       if (index_matches(queues[k], w->record))

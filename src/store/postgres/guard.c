@@ -13,18 +13,38 @@ struct postgres_param *postgres_guard_add(struct postgres_session *c, struct pos
   return params;
 }
 
-void postgres_guard_add_keys(struct postgres_session *c, struct postgres_guard *guard,
-                             unsigned check, const void *const *records, uint32_t count) {
-  if (!count) return;
+static struct postgres_param *add_with_keys(struct postgres_session *c,
+                                            struct postgres_guard *guard, unsigned check,
+                                            const void *const *records, uint32_t count) {
   struct postgres_param *params = postgres_guard_add(c, guard, check);
   struct buffer *array = &c->out[0];
-  for (unsigned i = 0; i < postgres_check_param_count(check); i++) {
+  for (unsigned i = 0; i < postgres_check_field_count(check); i++) {
     const struct field *field = postgres_check_field(check, i);
     buffer_clear(array);
     postgres_put_array(array, postgres_type_oid(field), count);
     for (uint32_t k = 0; k < count; k++) postgres_put_field(array, field, records[k]);
     params[i] = postgres_param_copy(c, array->ptr, array->len);
   }
+  return params;
+}
+
+void postgres_guard_add_keys(struct postgres_session *c, struct postgres_guard *guard,
+                             unsigned check, const void *const *records, uint32_t count) {
+  if (count) (void)add_with_keys(c, guard, check, records, count);
+}
+
+void postgres_guard_add_expected(struct postgres_session *c, struct postgres_guard *guard,
+                                 unsigned check, const struct postgres_named *rows,
+                                 uint32_t count) {
+  if (!count) return;
+  const void **records = ARENA_ARRAY(&c->scratch, const void *, count);
+  for (uint32_t i = 0; i < count; i++) records[i] = rows[i].record;
+  struct postgres_param *params = add_with_keys(c, guard, check, records, count);
+  struct buffer *array = &c->out[0];
+  buffer_clear(array);
+  postgres_put_array(array, OID_INT8, count);
+  for (uint32_t i = 0; i < count; i++) postgres_put_i64_element(array, (int64_t)rows[i].version);
+  params[postgres_check_field_count(check)] = postgres_param_copy(c, array->ptr, array->len);
 }
 
 /* Queues the checks from `first` up to `end` as one statement. */

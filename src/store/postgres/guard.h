@@ -9,7 +9,7 @@
 
 #include "store/postgres/session.h"
 
-#define POSTGRES_CHECKS_MAX (RECORD_KIND_COUNT + INDEX_COUNT + 2)
+#define POSTGRES_CHECKS_MAX (2 * RECORD_KIND_COUNT + INDEX_COUNT + 2)
 
 /* Zero-initialize it. The parameters are in the session's scratch arena. */
 struct postgres_guard {
@@ -25,12 +25,18 @@ struct postgres_param *postgres_guard_add(struct postgres_session *, struct post
 /* Adds a check for absent rows or empty ranges, with their keys or prefixes. Does nothing if `count` is 0. */
 void postgres_guard_add_keys(struct postgres_session *, struct postgres_guard *, unsigned check,
                              const void *const *records, uint32_t count);
+/* The same for a check of cached rows or ranges. `version` is a row's version, or the number of rows in a range. */
+void postgres_guard_add_expected(struct postgres_session *, struct postgres_guard *, unsigned check,
+                                 const struct postgres_named *, uint32_t count);
 /* Returns the entry that reads the server's clock, or UINT32_MAX if there are no checks. */
 uint32_t postgres_guard_queue(struct postgres_session *, const struct postgres_guard *);
 bool postgres_check_has_failed(const PGresult *failure, unsigned check);
 
 /* ---- guard_sql.c ---- */
 unsigned postgres_check_param_count(unsigned check);
+/* The kind of the rows that a check of rows or ranges reads, and the number of fields in their keys or prefixes. */
+enum record_kind postgres_check_kind(unsigned check);
+unsigned postgres_check_field_count(unsigned check);
 /* The field whose values are in this parameter of a check for absent rows or empty ranges. */
 const struct field *postgres_check_field(unsigned check, unsigned param);
 /* Appends the start of the check's error message, which also appears in PostgreSQL's log. */

@@ -14,7 +14,20 @@
 struct guess {
   const struct execution *key;
   uint64_t version;
+  bool is_resting;
 };
+
+/* If another engine changes runs that rest in our cache, most commits that used them would fail. */
+static void pause_using_resting_runs(struct postgres_store *s) {
+  enum { PAUSE_US = 10000000 };
+  s->resting_paused_us = clock_monotonic_us() + PAUSE_US;
+}
+
+/* A ready run is cached only for its rows, because any engine may have claimed it. */
+static bool is_probably_current(const struct postgres_store *s, const struct execution *run) {
+  if (run->ownership_state == FF_ownership_state_leased) return true;
+  return recall_is_resting(run) && clock_monotonic_us() >= s->resting_paused_us;
+}
 
 static const struct guess *guess_at(const struct postgres_session *c, uint32_t i) {
   return (const struct guess *)(const void *)c->guesses.ptr + i;
@@ -25,8 +38,11 @@ static bool guess_execution(struct postgres_session *c, struct arena *arena,
   if (get->kind != RECORD_KIND_execution || c->is_contended ||
       !recall_row(c->store->recall, get->kind, get->key, 0, arena, &get->record))
     return false;
-  postgres_see(c, get->record);
-  struct guess g = {get->key, ((const struct record_head *)get->record)->version};
+  const struct execution *run = get->record;
+  if (!is_probably_current(c->store, run)) return false;
+  postgres_see(c, run);
+  c->guessed_waits |= recall_rows_are_useful(run) || !uuid_is_nil(run->parent_id);
+  struct guess g = {get->key, run->head.version, recall_is_resting(run)};
   buffer_append(&c->guesses, &g, sizeof g);
   c->guess_count++;
   return c->guessed = true;
@@ -68,6 +84,12 @@ static bool guess_clock(struct postgres_session *c, int64_t *now) {
   return true;
 }
 
+static bool guess_row(struct postgres_session *c, struct arena *arena, struct record_get *get) {
+  if (get->likely_absent && postgres_assume_absent(c, get)) return true;
+  if (recall_is_global(get->kind)) return guess_global(c, arena, get);
+  return postgres_serve_row(c, arena, get);
+}
+
 /* Executions are locked when they are loaded, which costs the server most: those that are known are left
  * out of any question. The rest only when nothing is left to ask. */
 bool postgres_guess(struct postgres_session *c, struct arena *arena, struct record_get *gets,
@@ -76,19 +98,22 @@ bool postgres_guess(struct postgres_session *c, struct arena *arena, struct reco
   const struct execution *range_before = c->guessed_range;
   int64_t changes_before = c->guessed_changes;
   size_t rows_before = c->absent_rows.len, ranges_before = c->empty_ranges.len;
+  size_t served_before = c->served_rows.len;
   bool all = true, submits = false;
   for (uint32_t i = 0; i < get_count; i++) {
     known[i] = guess_execution(c, arena, &gets[i]);
-    all &= known[i] || recall_is_global(gets[i].kind) || gets[i].likely_absent;
+    all &= known[i] || gets[i].kind != RECORD_KIND_execution || gets[i].likely_absent;
     submits |= gets[i].likely_absent && gets[i].kind == RECORD_KIND_execution;
   }
-  for (uint32_t i = 0; i < get_count && all; i++)
-    all = known[i] || (gets[i].likely_absent ? postgres_assume_absent(c, &gets[i])
-                                             : guess_global(c, arena, &gets[i]));
-  /* A claim beside a submission has usually been waiting. Most other claims have a reason to look. */
-  bool expects_no_runs = submits || (scan_count > 1 && postgres_follows_handover(c));
+  c->guessed_waits |= submits && c->guess_count; /* a run may be starting its first child */
+  for (uint32_t i = 0; i < get_count && all; i++) all = known[i] || guess_row(c, arena, &gets[i]);
+  /* A claim beside a submission or a wake-up has usually been waiting, and one beside a suspension only refills the
+   * slot. Most other claims have a reason to look. */
+  bool expects_no_runs =
+      submits || c->guessed_waits || (scan_count > 1 && postgres_follows_handover(c));
   for (uint32_t i = 0; i < scan_count && all; i++)
-    all = expects_no_runs ? postgres_assume_empty(c, &scans[i]) : guess_range(c, &scans[i]);
+    all = postgres_serve_range(c, arena, &scans[i]) ||
+          (expects_no_runs ? postgres_assume_empty(c, &scans[i]) : guess_range(c, &scans[i]));
   /* Only a load notices a new schema, so a batch must load after a failed proof. */
   bool reads_cache = (get_count || scan_count) && c->absent_rows.len == rows_before;
   all &= reads_cache || atomic_load(&c->store->changes) >= 0;
@@ -97,6 +122,7 @@ bool postgres_guess(struct postgres_session *c, struct arena *arena, struct reco
   c->guessed_changes = changes_before;
   c->absent_rows.len = rows_before;
   c->empty_ranges.len = ranges_before;
+  c->served_rows.len = served_before;
   return false;
 }
 
@@ -203,6 +229,7 @@ static void add_cache_check(struct postgres_session *c, struct postgres_guard *g
 uint32_t postgres_prove(struct postgres_session *c, const struct store_group *g) {
   struct postgres_guard guard = {.count = 0};
   postgres_absence_add_checks(c, &g->changes, &guard);
+  postgres_served_add_checks(c, &g->changes, &guard);
   if (!c->in_transaction || c->guessed_range || c->guessed_changes >= 0) add_cache_check(c, &guard);
   uint32_t clock = postgres_guard_queue(c, &guard);
   struct postgres_named *rows = ARENA_ARRAY(&c->scratch, struct postgres_named, c->guess_count + 1);
@@ -216,12 +243,17 @@ uint32_t postgres_prove(struct postgres_session *c, const struct store_group *g)
 void postgres_learn_loaded(struct postgres_session *c, const struct record_get *gets,
                            uint32_t get_count, const struct record_scan *scans,
                            uint32_t scan_count, int64_t before, int64_t changes) {
+  uint32_t seen_before = c->seen_count;
   for (uint32_t i = 0; i < get_count; i++)
     if (gets[i].kind == RECORD_KIND_execution && gets[i].record) postgres_see(c, gets[i].record);
   for (uint32_t i = 0; i < scan_count; i++)
     for (uint32_t k = 0; k < scans[i].count; k++)
       if (index_infos[scans[i].index].kind == RECORD_KIND_execution)
         postgres_see(c, scans[i].records[k]);
+  const struct execution *const *seen = (const void *)c->seen.ptr;
+  if (c->seen_count > seen_before &&
+      recall_forget_outdated(c->store->recall, seen + seen_before, c->seen_count - seen_before))
+    pause_using_resting_runs(c->store);
   postgres_absence_loaded(c, gets, get_count, scans, scan_count);
   if (changes >= 0) atomic_store(&c->store->changes, changes);
   /* Counted before the load and behind it: what changed in between may have come too late for it. */
@@ -229,10 +261,22 @@ void postgres_learn_loaded(struct postgres_session *c, const struct record_get *
                 before == changes ? changes : -1);
 }
 
+/* A run that this engine has changed meanwhile explains a conflict without another engine. */
+static bool is_still_cached(struct postgres_session *c, const struct guess *guess) {
+  const void *run = NULL;
+  return recall_row(c->store->recall, RECORD_KIND_execution, guess->key, 0, &c->scratch, &run) &&
+         ((const struct record_head *)run)->version == guess->version;
+}
+
 void postgres_learn_applied(struct postgres_session *c, const struct store_group *g, bool applied) {
   struct recall *r = c->store->recall;
-  for (uint32_t i = 0; i < c->guess_count && !applied; i++)
-    recall_forget_execution(r, guess_at(c, i)->key);
+  for (uint32_t i = 0; i < c->guess_count && !applied; i++) {
+    const struct guess *guess = guess_at(c, i);
+    if (guess->is_resting && g->outcome == STORE_CONFLICT && is_still_cached(c, guess))
+      pause_using_resting_runs(c->store);
+    recall_forget_execution(r, guess->key);
+  }
+  postgres_served_end(c, applied);
   if (c->guessed_range && !applied) recall_forget_range(r, c->guessed_range);
   bool only_clock = c->guessed && !c->guess_count && !c->guessed_range;
   bool changed = (c->guessed_changes >= 0 || only_clock) && !applied;
@@ -245,7 +289,7 @@ void postgres_learn_applied(struct postgres_session *c, const struct store_group
   postgres_unsee(c);
   buffer_clear(&c->guesses);
   c->guess_count = 0;
-  c->guessed = false;
+  c->guessed = c->guessed_waits = false;
   c->guessed_range = NULL;
   c->guessed_changes = -1;
 }

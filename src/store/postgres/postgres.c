@@ -23,6 +23,7 @@ static void session_close(struct store_session *session) {
   buffer_fini(&c->guesses);
   buffer_fini(&c->absent_rows);
   buffer_fini(&c->empty_ranges);
+  buffer_fini(&c->served_rows);
   buffer_fini(&c->seen);
   buffer_fini(&c->held);
   arena_fini(&c->scratch);
@@ -45,6 +46,7 @@ static enum ff_rc session_open(struct store *store, enum store_session_kind kind
   buffer_init(&c->guesses);
   buffer_init(&c->absent_rows);
   buffer_init(&c->empty_ranges);
+  buffer_init(&c->served_rows);
   buffer_init(&c->seen);
   buffer_init(&c->held);
   for (size_t i = 0; i < ARRAY_LEN(c->out); i++) buffer_init(&c->out[i]);

@@ -353,6 +353,12 @@ void postgres_range_head_sql(const char *schema, unsigned index, struct buffer *
   scan_arm(schema, index, parts, parts, POSTGRES_SCAN_PROVE_EMPTY, NULL, out);
 }
 
+void postgres_range_rows_sql(const char *schema, unsigned index, const char *filter,
+                             struct buffer *out) {
+  unsigned parts = index_infos[index].prefix_count;
+  scan_arm(schema, index, parts, parts, POSTGRES_SCAN_MANY, filter, out);
+}
+
 /* An array of each part of the prefixes, then one of limits. */
 static void scan_many_sql(const char *schema, unsigned index, unsigned bits, struct buffer *out) {
   const struct index_info *info = &index_infos[postgres_declared_index(index)];

@@ -60,6 +60,7 @@ enum postgres_kind_statement {
   POSTGRES_PROVE,
   POSTGRES_PROVE_FREE, /* the same, and checks that no other transaction has locked them */
   POSTGRES_PROVE_ABSENT,
+  POSTGRES_PROVE_CURRENT, /* a check of the guard: rows have these versions, or are absent if the version is 0 */
   POSTGRES_WRITE, /* an INSERT or UPDATE for each shape */
   POSTGRES_WRITE_LAST = POSTGRES_WRITE + POSTGRES_TYPES - 1,
   POSTGRES_KIND_STATEMENTS
@@ -76,6 +77,7 @@ enum postgres_scan_statement { /* bits */
   POSTGRES_SCAN_MANY = 6,      /* a value, not bits: scans several prefixes, and numbers each row's prefix */
   POSTGRES_SCAN_PROVE_EMPTY,   /* a value of its own too: fails if the range has a row */
   POSTGRES_SCAN_MANY_LOCKED,   /* POSTGRES_SCAN_MANY for a claim */
+  POSTGRES_SCAN_PROVE_COUNT,   /* a check of the guard: ranges have these numbers of rows */
   /* Four values for record/finished_scan.h: add 1 for a scan after a record, and 2 for one that goes backwards. */
   POSTGRES_SCAN_FINISHED,
   POSTGRES_SCAN_STATEMENTS = POSTGRES_SCAN_FINISHED + 4
@@ -159,6 +161,9 @@ void postgres_else_conflict(const char *schema, const char *reason, struct buffe
 void postgres_deadline_sql(const char *schema, unsigned param, struct buffer *out);
 /* Selects the first row of the range whose prefix is k.p1, k.p2 and so on, without any columns. */
 void postgres_range_head_sql(const char *schema, unsigned index, struct buffer *out);
+/* The same for the first k.n rows, with their columns. */
+void postgres_range_rows_sql(const char *schema, unsigned index, const char *filter,
+                             struct buffer *out);
 /* Inserts the missing rows of execution_fixed, which older schemas lack. */
 void postgres_fill_aside(const char *schema, struct buffer *out);
 

@@ -155,6 +155,7 @@ struct postgres_store {
   struct hints *hints;
   struct recall *recall;
   struct postgres_absence absence;
+  _Atomic int64_t resting_paused_us; /* monotonic: until then, cached runs without a lease are not used (guess.c) */
   _Atomic int64_t changes; /* the last count seen; -1 = none */
   struct server_clock clock;
   atomic_bool has_written;   /* since it was opened */
@@ -242,6 +243,8 @@ struct postgres_session {
   struct buffer guesses;
   uint32_t guess_count;
   struct buffer absent_rows, empty_ranges; /* the gets and scans that absence.c has answered */
+  struct buffer served_rows;               /* those that cached_rows.c has answered */
+  bool guessed_waits; /* one of the executions has waits or a parent, so the batch may wake a run */
   struct buffer seen;     /* the executions that fetches have returned since the last apply */
   uint32_t seen_count;
   bool seen_sorted;

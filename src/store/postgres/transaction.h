@@ -155,7 +155,7 @@ bool postgres_ranges_widen(struct postgres_ranges *);
 /* These answer the request and record the assumption, or return false if it has to be loaded. */
 bool postgres_assume_absent(struct postgres_session *, struct record_get *);
 bool postgres_assume_empty(struct postgres_session *, struct record_scan *);
-/* Whether a waiting claim has just received a new run, so that its worker's next claim will probably find nothing. */
+/* Whether a waiting claim has just received a run, so that its worker's next claim will probably find nothing. */
 bool postgres_follows_handover(const struct postgres_session *);
 bool postgres_expects_no_lines(struct postgres_absence *, const struct ready_listing *);
 void postgres_absence_add_checks(struct postgres_session *, const struct record_changes *,
@@ -167,6 +167,15 @@ void postgres_absence_loaded(struct postgres_session *, const struct record_get 
                              uint32_t scan_count);
 /* Ends the assumptions of a batch, whatever its outcome. */
 void postgres_absence_applied(struct postgres_session *, const struct record_changes *);
+
+/* ---- cached_rows.c ---- */
+/* These answer the request and record what the guard must check, or return false if it has to be loaded. */
+bool postgres_serve_row(struct postgres_session *, struct arena *, struct record_get *);
+bool postgres_serve_range(struct postgres_session *, struct arena *, struct record_scan *);
+void postgres_served_add_checks(struct postgres_session *, const struct record_changes *,
+                                struct postgres_guard *);
+/* Ends a batch. Unless it was applied, the runs whose rows it used leave the cache. */
+void postgres_served_end(struct postgres_session *, bool applied);
 
 /* ---- guess.c ---- */
 /* Serves gets from the cache and marks them in `known`. Returns true if the whole fetch was served,

@@ -43,18 +43,14 @@ static bool is_watching(struct valkey_session *c, int64_t *now) {
   return true;
 }
 
-/* A cached run proves that its steps have no rows if it has no steps, or if they are packed. */
-static bool recall_absent_step(struct valkey_session *c, struct arena *arena,
-                               struct record_get *get) {
-  if (get->kind != RECORD_KIND_step || !get->likely_absent) return false;
-  const struct step *step = get->key;
-  struct execution key = {.partition = step->partition, .id = step->execution_id};
-  const void *cached = NULL;
-  if (!recall_row(c->recall, RECORD_KIND_execution, &key, 0, arena, &cached)) return false;
-  const struct execution *run = cached;
-  get->record = NULL;
-  return run && run->generation == step->generation &&
-         (!run->step_count || text_present(run->packed_steps));
+/* The cached run that a row belongs to, or NULL. */
+static const struct execution *recall_owner(struct valkey_session *c, struct arena *arena,
+                                            enum record_kind kind, const void *row) {
+  struct execution key;
+  const void *run = NULL;
+  if (recall_rows_owner(kind, row, &key))
+    (void)recall_row(c->recall, RECORD_KIND_execution, &key, 0, arena, &run);
+  return run;
 }
 
 /* A wrong assumption repeats the batch and empties the cache, so duplicates stop the assuming for a while. */
@@ -67,10 +63,14 @@ static bool is_assumable(const struct record_get *get) {
   return get->likely_absent && get->kind != RECORD_KIND_step;
 }
 
-/* A claim that joins a submission has been waiting, so it has already found its ranges empty. */
+/* A claim that joins a submission or a wake-up has been waiting, so it has already found its ranges empty. */
 static bool recall_range(struct valkey_session *c, struct arena *arena, struct record_scan *scan,
                          bool submits) {
-  if (!submits || !recall_claim_range_is_empty(c->recall, scan))
+  const struct execution *run =
+      scan->listing ? NULL : recall_owner(c, arena, index_infos[scan->index].kind, scan->from);
+  struct recalled_range range;
+  if (run) return recall_run_scan(c->recall, run, scan, arena, &range);
+  if (!(submits || c->recalled) || !recall_claim_range_is_empty(c->recall, scan))
     return recall_scan(c->recall, scan, arena);
   store_scan_reset(scan);
   scan->complete = true;
@@ -88,7 +88,8 @@ bool valkey_recall(struct valkey_session *c, struct arena *arena, struct record_
     if (!recall_range(c, arena, &scans[i], submits)) return false;
   for (uint32_t i = 0; i < get_count; i++) {
     gets[i].unreadable = NULL;
-    if (recall_absent_step(c, arena, &gets[i])) continue;
+    const struct execution *run = recall_owner(c, arena, gets[i].kind, gets[i].key);
+    if (run && recall_run_row(c->recall, run, &gets[i], arena)) continue;
     if (recall_row(c->recall, gets[i].kind, gets[i].key, 0, arena, &gets[i].record)) continue;
     if (!submits || !is_assumable(&gets[i])) return false;
     gets[i].record = NULL;
@@ -98,7 +99,8 @@ bool valkey_recall(struct valkey_session *c, struct arena *arena, struct record_
     remember(c, gets[i].kind, gets[i].key, gets[i].record, assumed[i]);
   for (uint32_t i = 0; i < scan_count; i++)
     for (uint32_t k = 0; k < scans[i].count; k++)
-      remember(c, RECORD_KIND_execution, scans[i].records[k], scans[i].records[k], false);
+      remember(c, index_infos[scans[i].index].kind, scans[i].records[k], scans[i].records[k],
+               false);
   return c->link.alone.opened = c->recalled = true;
 }
 
