@@ -1,4 +1,4 @@
-"""Counts the work of a bulk job, a lone job and a step on PostgreSQL, and fails if it has grown since the last release.
+"""Counts the work of jobs, steps, waits and streams on PostgreSQL, and fails if it has grown since the last release.
 
 Each release uses its own SDKs. The instructions are those of ff-server, without its timers.
 
@@ -44,10 +44,16 @@ class Workload(NamedTuple):
 WORKLOADS = {
     "lone job": Workload([("start", 0), ("finish", 0)], 1, 16),
     "step": Workload([("steps", 10)], 10, 16, before=("start",), after=("finish",)),
+    "signal": Workload([("signal", 0)] * 5, 5, 6, before=("listen",)),
+    "child": Workload([("children", 5)], 5, 6),
+    "request": Workload([("request", 0)] * 5, 5, 6, before=("serve",)),
+    "sleep": Workload([("sleeps", 5)], 5, 6),
+    "streamed item": Workload([("emit", 0)] * 5, 5, 6, before=("open",)),
     # A submit starts as many jobs as the worker's waiting claim asks for, and those jobs cost less. After a batch, that
     # number depends on timing, so a lone job resets it. Timing still moves a sample either way, hence the median.
     "bulk job": Workload([("bulk", 500)], 500, 8, before=("start", "finish"), summarize=statistics.median),
 }
+OPENING_COMMANDS = ("listen", "serve", "open")  # their runs take as many actions as a sample has
 # Valgrind is slow enough for timers to add statements, so exact.py checks those instead.
 TOLERANCES = {"instructions": 0.03, "statements": math.inf, "round trips": math.inf, "logged bytes": 0.03}
 # Timing decides how many jobs share a commit.
@@ -62,7 +68,7 @@ LOG_POSITION = "SELECT pg_current_wal_insert_lsn() - '0/0'"
 
 def take_sample(session: Session, callgrind: Callgrind, workload: Workload) -> dict[str, int]:
     for command in workload.before:
-        session.perform(command)
+        session.perform(command, workload.size if command in OPENING_COMMANDS else 0)
     logged, instructions = int(session.postgres.sql(LOG_POSITION)), callgrind.read_total()
     trips = [trip for action in workload.actions for trip in session.perform(*action)]
     sample = {

@@ -10,6 +10,14 @@ prints "done" after each:
     finish      makes that handler return
     enqueue N   submits N jobs in one call
     bulk N      does the same, and waits until every handler has started
+    listen N    submits a run that waits for N signals
+    signal      sends one of them
+    serve N     submits a run that replies to N requests
+    request     sends one of them, and waits for the reply
+    open N      submits a run that streams N items, and starts a reader
+    emit        makes that run emit one item, and waits until the reader has it
+    children N  runs a task that awaits N children, one after the other
+    sleeps N    runs a task that sleeps N times
 """
 
 import contextlib
