@@ -103,10 +103,10 @@ def test_a_worker_thread_recovers_from_an_unexpected_error(
 ) -> None:
     request, errors = Link.request, [MemoryError()]
 
-    def fail_once(link: Link, name: str, *args: Any) -> Any:
+    def fail_once(link: Link, name: str, *args: Any, **options: Any) -> Any:
         if name == route and errors:
             raise errors.pop()
-        return request(link, name, *args)
+        return request(link, name, *args, **options)
 
     @app.task
     async def nap(task: AsyncTask) -> None:

@@ -13,7 +13,7 @@ def test_advance_ignores_the_claim_that_the_worker_has_replaced(monkeypatch: pyt
     request = Link.request
     has_old_claim, has_new_claim = threading.Event(), threading.Event()
 
-    def delay_claims(link: Link, name: str, body: Any, wait_ms: int = 0, client: Any = None) -> Any:
+    def delay_claims(link: Link, name: str, body: Any, wait_ms: int = 0, *args: Any, **options: Any) -> Any:
         if name == "claim" and "late" in body["tasks"]:
             has_new_claim.set()
             time.sleep(0.5)  # gives the clock time to pass too early
@@ -21,7 +21,7 @@ def test_advance_ignores_the_claim_that_the_worker_has_replaced(monkeypatch: pyt
             link = kept_open  # as if the server had not noticed the hang-up yet
             has_old_claim.set()
             has_new_claim.wait(30)  # the old claim arrives after the registration
-        return request(link, name, body, wait_ms, client)
+        return request(link, name, body, wait_ms, *args, **options)
 
     monkeypatch.setattr(Link, "request", delay_claims)
     with TestApp(App("never-opened.db")) as app:

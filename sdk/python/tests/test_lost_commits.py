@@ -102,9 +102,9 @@ def test_queued_commands_do_not_overtake_one_that_was_told_its_lease_is_lost(mon
     """A server says so while the run's shard is unreachable, although another process may be renewing the lease."""
     is_sending, request = threading.Event(), Link.request
 
-    def reject_first_emit(link, name, body, *args):
+    def reject_first_emit(link, name, body, *args, **options):
         if name != "commands" or '"type":"emit"' not in body or is_sending.is_set():
-            return request(link, name, body, *args)
+            return request(link, name, body, *args, **options)
         is_sending.set()
         until(lambda: any('"save_step"' in one.text() for one in list(senders[0]._queue)))
         return {"results": [{"error": {"code": "lease_lost"}}]}
