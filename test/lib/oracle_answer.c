@@ -42,9 +42,22 @@ static struct fact *fact_named(struct model *m, uint64_t epoch, struct uuid leas
 
 /* ---- claims ---- */
 
+/* A repeated response gives no new lease. An earlier lease may have been renewed late in the meantime. */
+static bool was_given_before(const struct oracle *o, const struct model *m, const struct fact *f,
+                             struct ff_str request_id) {
+  for (uint32_t i = 0; i < o->asked_count; i++) {
+    const struct asked *a = &o->asked[i];
+    if (&o->models[a->model] == m && a->generation == m->generation && a->epoch == f->epoch &&
+        text_equal_c(request_id, a->request_id))
+      return true;
+  }
+  return false;
+}
+
 /* OP-8: while the lease of a request lives, the request is not given another one. */
 static bool request_fits(struct oracle *o, struct model *m, const struct fact *f,
                          struct ff_str request_id) {
+  if (was_given_before(o, m, f, request_id)) return true;
   for (uint32_t i = 0; i < o->asked_count; i++) {
     const struct asked *a = &o->asked[i];
     if (!text_equal_c(request_id, a->request_id) || strcmp(a->instance, f->instance) != 0) continue;
