@@ -115,8 +115,8 @@ FF_OPERATION(put_schedule, .summary = "Creates or replaces a schedule", .class =
  *
  * Outcomes: updated; already_set.
  *
- * Errors: schedule_not_found; state_changed, if the edit would replace another value than the expected one; and those of
- * put_schedule.
+ * Errors: schedule_not_found; state_changed, if the edit would replace another value than the expected one; and those
+ * of put_schedule.
  */
 struct ff_edit_schedule_args {
   uint32_t size;

@@ -132,7 +132,8 @@ struct ff_edit_run_args {
   bool has_delay_ms;
   uint64_t delay_ms; /* an alternative to delay_until */
   struct ff_str previous_input; /* the input that the caller saw; absent = don't check */
-  int64_t previous_start_at FF_OMIT_EMPTY; /* its delay_until as the caller saw it, or else its created_at; 0 = don't check */
+  /* The delay_until that the caller saw, or else the run's created_at; 0 = don't check. */
+  int64_t previous_start_at FF_OMIT_EMPTY;
 };
 struct ff_edit_run_result {
   struct ff_memory *memory;

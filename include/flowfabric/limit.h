@@ -98,8 +98,8 @@ struct ff_limits {
  *
  * Outcomes: updated, deleted, already_satisfied.
  *
- * Errors: limit_not_found; invalid_input (also for a bound of 0); state_changed, if the edit would replace another value
- * than the expected one.
+ * Errors: limit_not_found; invalid_input (also for a bound of 0); state_changed, if the edit would replace another
+ * value than the expected one.
  */
 struct ff_edit_limit_args {
   uint32_t size;

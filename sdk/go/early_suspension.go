@@ -46,7 +46,7 @@ func (inv *invocation) suspendEarly(op *operation) {
 	})
 }
 
-// loseUnlessSuspended calls lose now, or once an early suspension turns out not to have ended the lease.
+// loseUnlessSuspended calls lose now, or once an early suspension turns out not to have released the lease.
 func (inv *invocation) loseUnlessSuspended(lose func()) {
 	if inv.suspension != nil {
 		inv.suspension.lose = lose

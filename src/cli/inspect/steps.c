@@ -85,9 +85,7 @@ static const char *outcome_text(struct listed_step listed, char *out, size_t out
 }
 
 /* `-o wide` shows the stored names, which other commands take as arguments. */
-static bool shows_labels(const struct cli *cli) {
-  return cli->format == CLI_TABLE && !cli->wide;
-}
+static bool shows_labels(const struct cli *cli) { return cli->format == CLI_TABLE && !cli->wide; }
 
 /* Returns whether the row has an agent's label in place of the stored name and key. */
 static bool add_step(struct cli_table *table, struct cli_step_times *times,

@@ -92,6 +92,7 @@ static enum ff_rc try_edit(struct engine *e, const struct ff_edit_schedule_args 
 enum ff_rc edit_schedule_run(struct engine *e, const void *args, void *result,
                              struct ff_error *error) {
   struct ff_edit_schedule_result *r = result;
+  TRY(engine_check_writable(e, error));
   for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     struct store_schedule_result stored;
     struct arena arena;

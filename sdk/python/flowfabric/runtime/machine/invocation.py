@@ -902,7 +902,7 @@ class Invocation:
             self.loss_reason = self.loss_reason or reason
             if self.deferred_losses is None:
                 self._lose()
-            else:  # the suspension itself may have ended the lease
+            else:  # the suspension itself may have released the lease
                 self.deferred_losses.append(self._lose)
 
     def check_ending(self, result: Fields) -> None:
