@@ -551,7 +551,7 @@ foreach(source ${fuzzers})
 endforeach()
 if(TARGET fuzz_valkey) # the store's own sources, with a transport of the fuzzer's
   file(GLOB store CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/store/valkey/*.c ${CMAKE_SOURCE_DIR}/src/store/hints.c
-    ${CMAKE_SOURCE_DIR}/src/store/recall.c ${CMAKE_SOURCE_DIR}/src/store/tree_cache.c)
+    ${CMAKE_SOURCE_DIR}/src/store/recall.c ${CMAKE_SOURCE_DIR}/src/store/recall_rows.c ${CMAKE_SOURCE_DIR}/src/store/tree_cache.c)
   list(FILTER store EXCLUDE REGEX "/wire\\.c")
   target_sources(fuzz_valkey PRIVATE ${store})
   target_include_directories(fuzz_valkey PRIVATE ${CMAKE_BINARY_DIR}/made)

@@ -10,7 +10,7 @@ hasnt out 'no worker'
 
 expect 0 cancel typo
 expect 1 priority typo 5
-has err 'execution_not_eligible: the run must be queued'
+has err 'execution_not_eligible: only a run that is waiting for a worker'
 hasnt err '{fp:'
 
 printf '\357\273\277{}' >utf8.json

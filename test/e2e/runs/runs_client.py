@@ -58,7 +58,6 @@ BAD_QUERIES = {
     "status=failed&status=queued": "status",
     "tag=tenant": "tag",
     "&".join(["tag=a=b"] * 17): "tag",
-    "parent=7": "parent",
     "limit=0": "limit",
     "limit=1001": "limit",
     "after=x": "after",
@@ -103,7 +102,9 @@ def check_bad_input(server: FfServer) -> None:
         assert (error["code"], error["context"]["field"]) == ("invalid_input", field), error
         assert detail in error["detail"], error
         assert item == {"error": error}, item
-    assert len(BAD_QUERIES) == 12
+    status, error = server.ask("GET", "/v1/runs?parent=7")  # it could be a key
+    assert (status, error["context"]["field"]) == (404, "parent"), error
+    assert len(BAD_QUERIES) == 11
     for query, field in BAD_QUERIES.items():
         status, error = server.ask("GET", f"/v1/runs?{query}")
         assert (status, error["context"]["field"]) == (400, field), (query, error)
