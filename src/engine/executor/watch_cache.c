@@ -32,7 +32,7 @@ static void discard(struct copied_rows **rows) {
   *rows = NULL;
 }
 
-/* Another engine may have added the last events of a finished run, so only a read can tell that a stream is complete. */
+/* Another engine may have added the last events of a finished run, so only a read shows that a stream is complete. */
 static bool is_usable(const struct record_write *w) {
   const struct execution *run = w->record;
   const struct frame *frame = w->record;
