@@ -118,7 +118,9 @@ async function perform(ui, button, { error, message = '' }, seen) {
   assert.ok(failed, text);
   assert.doesNotMatch(text, /^\w+$|^\w+_\w+:/, 'the message is a code');
   if (!codes.length) return assert.equal(error, 'invalid_input', text); // the form has rejected the value
-  assert.equal(await codes[0], error, text);
+  // The console sends the status that it showed with every cancellation, and the server checks that first.
+  const isStaleCancel = error === 'execution_not_active' && /status has changed/.test(text);
+  assert.equal(await codes[0], isStaleCancel ? 'state_changed' : error, text);
   assert.ok(text.toLowerCase().includes(message.replace('$name', seen.name).toLowerCase()), text);
 }
 
