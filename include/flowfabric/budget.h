@@ -78,7 +78,7 @@ FF_OPERATION(update_budget_limits, .summary = "Changes the limits of a budget", 
              .outcomes = "updated", .route = "budget");
 
 /* Sets all usage to 0, ends exhaustion, begins a new epoch of ledgers (BU-60 … BU-65). outcome
- * reset. next_reset_at: ms, 0 = never by itself. Errors: budget_not_found; state_changed. */
+ * reset. next_reset_at: ms, 0 = only manually. Errors: budget_not_found; state_changed. */
 struct ff_reset_budget_args {
   uint32_t size;
   struct ff_str budget_id;
