@@ -114,4 +114,5 @@ BLOCKS: dict[str, Callable[[Rows], str]] = {
     ),
     "retention.summary": summarize_retention,
     "shards": table_of(measure="Cost of a run", ordinary="No shards", sharded="3 shards", gain="Median ratio"),
+    "waits": ratios.waits,
 }

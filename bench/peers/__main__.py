@@ -103,6 +103,9 @@ def write_report(results: report.Results, options: argparse.Namespace, machine: 
         latencies = report.in_use(rows, "latency_p50", "Submit to handler, p50, ms")
         (options.output / "peers.md").write_text(f"{machine}.\n\n{report.in_use(rows)}\n{latencies}")
         return
+    if options.comparison == "waits":
+        (options.output / "peers.md").write_text(f"{machine}.\n\n{ratios.waits(rows)}")
+        return
     tables = report.isolated(rows) if options.comparison == "isolated" else report.tables(rows)
     if options.comparison == "celery":
         tables = ratios.celery(rows)

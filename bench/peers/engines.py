@@ -29,7 +29,7 @@ class Engine:
     workflows: int = 0
     package: str = ""  # the pinned package whose version the table shows
     history: bool = True  # the option of FlowFabric's job
-    variant: str = ""  # a key of CELERY_VARIANTS or SITUATIONS
+    variant: str = ""  # a key of CELERY_VARIANTS, DISTANCES or SITUATIONS
 
     @property
     def name(self) -> str:
@@ -95,6 +95,14 @@ DISTANT_SERVERS: dict[servers.Server, servers.Server] = {
 }
 DISTANT = [replace(engine, serve=DISTANT_SERVERS[engine.serve]) for engine in ENGINES if engine.store == "PostgreSQL"]
 
+# A workflow that waits for a signal and then awaits a child. `--waits` compares these with python/waits_driver.py.
+DISTANCES = {"local": "Local", "distant": "2 ms away"}
+LOCAL_WAITS = [
+    Engine("python", "flowfabric_waits", "FlowFabric", "PostgreSQL", ON_POSTGRES, 0, 0, 200, variant="local"),
+    Engine("python", "dbos_waits", "DBOS", "PostgreSQL", postgres, 0, 0, 200, "dbos", variant="local"),
+]
+WAITS = LOCAL_WAITS + [replace(each, serve=DISTANT_SERVERS[each.serve], variant="distant") for each in LOCAL_WAITS]
+
 NO_HISTORY = [
     replace(engine, history=False)
     for engine in ENGINES
@@ -117,4 +125,5 @@ COMPARISONS = {
     "distant": (DISTANT, "compare the engines on PostgreSQL, with the database 2 ms away"),
     "in-use": (IN_USE, "compare the queues on PostgreSQL while they delete old jobs, and under a held snapshot"),
     "no-history": (NO_HISTORY, "compare history=False with the engines that store no results"),
+    "waits": (WAITS, "compare a workflow that waits for a signal and a child with DBOS, locally and 2 ms away"),
 }

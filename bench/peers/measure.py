@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from .engines import SITUATIONS, Engine
+from .engines import DISTANCES, SITUATIONS, Engine
 from .servers import FF_SERVER, INSTALLED, ROOT, Store, scratch_folder
 
 Figures = dict[str, float]
@@ -23,7 +23,9 @@ def driver_command(engine: Engine) -> list[str]:
     if engine.language == "go":
         return [str(INSTALLED / "go/driver")]
     python = INSTALLED / "python/bin/python"
-    module = f"{engine.adapter}_in_use" if engine.variant in SITUATIONS else "driver"
+    module = "waits_driver" if engine.variant in DISTANCES else "driver"
+    if engine.variant in SITUATIONS:
+        module = f"{engine.adapter}_in_use"
     return [str(python) if python.exists() else sys.executable, "-m", f"peers.python.{module}"]
 
 

@@ -3,10 +3,26 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from .engines import CELERY_VARIANTS, compared_store
-from .report import JOB_RATES, LANGUAGES, OURS, Row, Rows, engines_with, format_number, format_table, rounds_of
+from .engines import CELERY_VARIANTS, DISTANCES, compared_store
+from .report import (
+    JOB_RATES,
+    LANGUAGES,
+    OURS,
+    Row,
+    Rows,
+    engines_with,
+    format_figure,
+    format_number,
+    format_table,
+    rounds_of,
+)
 
 COLUMNS = JOB_RATES | {"latency_p50": "Job latency", "ten_steps_p50": "Ten-step latency", "steps": "Steps/s"}
+WAIT_FIGURES = {
+    "start_to_result_p50": "Start to result, p50, ms",
+    "signal_to_result_p50": "Signal to result, p50, ms",
+    "workflows": "Workflows/s",
+}
 TIE_MARGIN = 0.15  # a few consecutive rounds understate how much a virtual machine's speed varies
 HEADLINES = {
     ("python", "Celery", "Valkey"): "single_and_drain",
@@ -106,6 +122,19 @@ def celery(rows: Rows) -> str:
         cpu = [format_number(row["client_cpu"] + row["server_cpu"]) for row in (ours, theirs)]
         lines.append([title, *(str(ratio_of(ours, theirs, figure)) for figure in columns), *cpu])
     return format_table(["Settings", *columns.values(), "Adapter's CPU, µs/job", "Celery's CPU, µs/job"], lines)
+
+
+def waits(rows: Rows) -> str:
+    """Shows the figures of both engines and their ratio at each distance. An unmeasured engine has empty cells."""
+    rival = next((f"DBOS {row['version']}" for row in rows if row["engine"] != OURS), "DBOS")
+    lines = []
+    for variant, distance in DISTANCES.items():
+        engines = {row["engine"]: row for row in rows if row["variant"] == variant}
+        ours, theirs = engines.get(OURS, {}), engines.get("DBOS", {})
+        for figure, title in WAIT_FIGURES.items():
+            ratio = str(ratio_of(ours, theirs, figure)) if ours and theirs else ""
+            lines.append([distance, title, format_figure(ours, figure), format_figure(theirs, figure), ratio])
+    return format_table(["PostgreSQL", "Measurement", OURS, rival, "Times as fast"], lines)
 
 
 def headlines(rows: Rows) -> str:

@@ -5,6 +5,7 @@ usage: ./dev bench python [-n TASKS] [--rounds N]
        ./dev bench python workloads          requests, bytes, threads and CPU of a worker (workloads.py)
        ./dev bench python steps [FOLDER...]  CPU time per step, compared with other versions (step_cost.py)
        ./dev bench python tracing            OpenTelemetry tracing, on and off (tracing_cost.py)
+       ./dev bench python features           typed values, logs and asyncio.gather (feature_costs.py)
 """
 
 import argparse
@@ -87,6 +88,13 @@ def main() -> None:
     if sys.argv[1:2] == ["tracing"]:
         os.environ.setdefault("FLOWFABRIC_SERVER", f"{FF}-server")
         tracing_cost.main(sys.argv[2:])
+        return
+    if sys.argv[1:2] == ["features"]:
+        os.environ.setdefault("FLOWFABRIC_SERVER", f"{FF}-server")
+        sys.path.insert(0, str(HERE.parent))
+        import feature_costs  # imports the SDK
+
+        feature_costs.main(sys.argv[2:])
         return
     parser = argparse.ArgumentParser(prog="./dev bench python", description="Measures the Python package.")
     parser.add_argument("-n", type=int, default=5000, help="tasks at once (%(default)s)")

@@ -32,12 +32,18 @@ has err 'record needs all'
 unset TMPDIR # PostgreSQL runs as another user, which cannot enter this folder
 peers --distant python/flowfabric --rounds 1 --scale 0.005 --timeout 400 || fail "--distant failed: $(cat err)"
 has results/rounds.jsonl ten_steps_p50
+peers --waits flowfabric_waits --rounds 1 --scale 0.01 --timeout 400 || fail "--waits failed: $(cat err)"
+equal "$(grep -c '^| \(Local\|2 ms away\) | [^|]* | [0-9][0-9.,]* |  |  |$' out)" 6 'figures of the waits'
 ! peers --parallel 2 || fail 'throughput was measured concurrently'
 has err 'needs --in-use'
 peers --in-use go/flowfabric --rounds 1 --scale 0.01 --parallel 3 || fail "--in-use failed: $(cat err)"
 equal "$(grep -c '^| \*\*FlowFabric\*\* | Go\( | [0-9][0-9.,]*\)\{3\} |$' out)" 2 'complete rows for a store in use'
 python3 -B -m retention --minutes 0.01 --finished 10 >out 2>err || fail "the retention benchmark failed: $(cat err)"
 has out 'With 100 finished runs instead of 10'
+
+python3 -B "$SOURCE_DIR/sdk/python/bench" features --pairs 1 --scale 0.01 >out 2>err || fail "features failed: $(cat err)"
+has out 'Step result of dataclasses'
+has out 'Gathered submits'
 
 expect 0 bench typical tags -n 50 -c 4 --runs 1 -q -o jsonl
 has out 'of the floor'
