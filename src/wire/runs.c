@@ -16,7 +16,7 @@ const struct run_route run_routes[RUNS] = {
 static const struct run_member members[] = {
 #define RUN(...)
 #define MEMBER(route, place, name, type, argument, others, about) \
-  {RUN_##route, RUN_##place, name, RUN_##type, argument, others, about},
+  {RUN_##route, RUN_##place, name, RUN_##type, sizeof(name) - 1, argument, others, about},
 #include "wire/runs.def"
 #undef RUN
 #undef MEMBER
@@ -31,7 +31,17 @@ const struct run_member *run_member_next(const struct run_route *route, size_t *
 }
 
 struct ff_str run_member_name(const struct run_member *m) {
-  return text_of(m->name, strcspn(m->name, "!"));
+  return text_of(m->name, m->name_len - (m->name[m->name_len - 1] == '!'));
+}
+
+const struct run_member *run_member_find(const struct run_route *route, enum run_place place,
+                                         struct ff_str name) {
+  if (!name.len) return NULL;
+  for (const struct run_member *m = members; m < members + ARRAY_LEN(members); m++)
+    if (m->name[0] == name.ptr[0] && m->route == route->name && m->place == place &&
+        text_equal(run_member_name(m), name))
+      return m;
+  return NULL;
 }
 
 static bool is_fixed_path(struct ff_str path) {

@@ -39,6 +39,7 @@ struct run_member {
   enum run_place place;
   const char *name; /* `name!` = required */
   enum run_type type;
+  uint32_t name_len; /* with the `!` */
   const char *argument, *others, *about;
 };
 struct run_route {
@@ -50,6 +51,9 @@ extern const struct run_route run_routes[RUNS];
 const struct run_member *run_member_next(const struct run_route *, size_t *at);
 /* The field's name without the `!`. */
 struct ff_str run_member_name(const struct run_member *);
+/* Returns NULL if the route has no such field in that place. */
+const struct run_member *run_member_find(const struct run_route *, enum run_place,
+                                         struct ff_str name);
 
 /* Whether the path belongs to this API, for any method. *route is the matching route. If it is NULL, *allow lists
  * the methods of the path, or is "" for an unknown path. */

@@ -21,6 +21,8 @@
 #define SHOWN_MAX 60
 #define LISTED_MAX 165 /* bytes of field names, so that the list fits into an error's detail */
 #define OPTION_MAX_BYTES (1 << 20) /* of a member that is parsed: only values may be larger */
+/* A route has at most 32 fields (member_bit), so the first 33 of a longer body include an invalid one. */
+#define BODY_FIELDS_MAX 33
 
 struct reading {
   struct run_request *out;
@@ -377,14 +379,6 @@ static bool set(const struct reading *r, const struct run_member *m, const struc
 
 /* ---- names ---- */
 
-static const struct run_member *find(const struct reading *r, enum run_place place,
-                                     struct ff_str name) {
-  const struct run_member *m;
-  for (size_t at = 0; (m = run_member_next(r->out->route, &at));)
-    if (m->place == place && text_equal(run_member_name(m), name)) return m;
-  return NULL;
-}
-
 static size_t nearest_of(const struct run_member *m, struct ff_str name) {
   size_t near = meant_distance(name, run_member_name(m));
   if (meant_distance(name, ff_text(m->argument)) == 0) near = 0;
@@ -396,7 +390,7 @@ static size_t nearest_of(const struct run_member *m, struct ff_str name) {
 static bool refuse_name(const struct reading *r, enum run_place place, struct ff_str name) {
   enum run_place other = place == RUN_BODY ? RUN_QUERY : RUN_BODY;
   const struct run_member *m, *meant = NULL;
-  if (find(r, other, name))
+  if (run_member_find(r->out->route, other, name))
     return reject_field(r, name, "must be sent in the %s",
                         other == RUN_BODY ? "body" : "query string");
   struct buffer all;
@@ -434,7 +428,7 @@ static bool take_query(const struct reading *r, struct ff_str query) {
     struct ff_str name;
     if (!route_decode(key, true, r->arena, &name) || !route_decode(raw, true, r->arena, &v.text))
       return reject_field(r, TEXT_LIT(""), "the query string is not valid percent-encoded UTF-8");
-    const struct run_member *m = name.len ? find(r, RUN_QUERY, name) : NULL;
+    const struct run_member *m = run_member_find(r->out->route, RUN_QUERY, name);
     if (name.len && !m) return refuse_name(r, RUN_QUERY, name);
     /* A second value would silently replace the first filter. */
     bool filters = m && (m->route == RUN_list || m->route == RUN_counts);
@@ -448,27 +442,38 @@ static bool take_query(const struct reading *r, struct ff_str query) {
 
 /* ---- the body ---- */
 
+/* Only a key with an escape sequence needs decoding, and a copy. */
+static bool read_key(const struct reading *r, struct ff_str key, struct ff_str *name) {
+  const struct json *parsed = NULL;
+  struct json_error problem;
+  *name = text_of(key.ptr + 1, key.len - 2);
+  if (!memchr(key.ptr, '\\', key.len)) return true;
+  if (!json_parse_nul(key, r->arena, &parsed, &problem))
+    return reject_field(r, TEXT_LIT(""), "%s", problem.message);
+  *name = parsed->text;
+  return true;
+}
+
 /* Values that are passed through are not parsed again. */
 static bool take_member(const struct reading *r, struct ff_str key, struct ff_str raw,
                         uint32_t *seen) {
-  const struct json *name = NULL, *parsed = NULL;
+  const struct json *parsed = NULL;
   struct json_error problem;
   struct value v = {.raw = raw};
-  if (!json_parse_nul(key, r->arena, &name, &problem))
-    return reject_field(r, TEXT_LIT(""), "%s", problem.message);
-  const struct run_member *m = find(r, RUN_BODY, name->text);
-  if (!m) return refuse_name(r, RUN_BODY, name->text);
+  struct ff_str name;
+  if (!read_key(r, key, &name)) return false;
+  const struct run_member *m = run_member_find(r->out->route, RUN_BODY, name);
+  if (!m) return refuse_name(r, RUN_BODY, name);
   uint32_t bit = member_bit(r->out->route, m);
-  if (*seen & bit) return reject_field(r, name->text, "appears more than once");
+  if (*seen & bit) return reject_field(r, name, "appears more than once");
   *seen |= bit;
   bool holds_values = m->type == RUN_JSON || m->type == RUN_SIGNAL || m->type == RUN_BATCH;
   bool is_value = holds_values || (m->type == RUN_PLAIN && raw.ptr[0] == '"');
   if (!is_value && raw.len > OPTION_MAX_BYTES)
-    return reject_field(r, name->text, "must be at most %d bytes, got %zu", OPTION_MAX_BYTES,
-                        raw.len);
+    return reject_field(r, name, "must be at most %d bytes, got %zu", OPTION_MAX_BYTES, raw.len);
   if (!holds_values && m->type != RUN_POLICY && m->type != RUN_TYPES) {
     if (!json_parse_nul(raw, r->arena, &parsed, &problem))
-      return reject_field(r, name->text, "%s", problem.message);
+      return reject_field(r, name, "%s", problem.message);
     v.type = parsed->type;
     v.text = parsed->text;
   } else if (text_equal_c(raw, "null")) {
@@ -479,11 +484,10 @@ static bool take_member(const struct reading *r, struct ff_str key, struct ff_st
   return set(r, m, &v);
 }
 
-/* The text has already been scanned, so the object is well formed. */
-static bool take_members(const struct reading *r, struct ff_str object, uint32_t *seen) {
-  struct ff_str key, raw;
-  for (struct json_cursor c = {.text = object}; json_next_field(&c, &key, &raw);)
-    if (!take_member(r, key, raw, seen)) return false;
+static bool take_members(const struct reading *r, const struct ff_pair *fields, size_t count) {
+  uint32_t seen = 0;
+  for (size_t i = 0; i < count; i++)
+    if (!take_member(r, fields[i].key, fields[i].value, &seen)) return false;
   return true;
 }
 
@@ -504,9 +508,11 @@ static bool take_body(const struct reading *r, struct ff_str body, int *status) 
   const struct run_member *m = run_member_next(r->out->route, &first);
   struct json_error problem;
   struct ff_str value = TEXT_LIT("{}");
-  uint32_t seen = 0;
+  struct ff_pair fields[BODY_FIELDS_MAX];
+  size_t count = 0;
   if (is_blank && m->place == RUN_ALL) return true;
-  if (!is_blank && !json_scan_all(body, &value, &problem))
+  bool has_fields = m->place != RUN_ALL && json_split_object(body, fields, BODY_FIELDS_MAX, &count);
+  if (!is_blank && !has_fields && !json_scan_all(body, &value, &problem))
     return reject_field(r, TEXT_LIT(""), "the body is not valid JSON: line %zu, column %zu: %s",
                         problem.line, problem.column, problem.message);
   *status = 422;
@@ -516,7 +522,7 @@ static bool take_body(const struct reading *r, struct ff_str body, int *status) 
   if (value.ptr[0] != '{')
     return reject_field(r, TEXT_LIT(""), "the body must be an object such as {\"" TEXT_FMT "\": …}",
                         TEXT_ARG(run_member_name(m)));
-  return take_members(r, value, &seen) && check_required(r);
+  return take_members(r, fields, count) && check_required(r);
 }
 
 /* What the request has called an argument, else its first name; absent if no member sets it. */
@@ -564,11 +570,12 @@ static bool choose_kind(const struct reading *r) {
 /* ---- batches ---- */
 
 static bool take_item(const struct reading *r, struct ff_str body) {
-  uint32_t seen = 0;
-  if (body.ptr[0] != '{')
+  struct ff_pair fields[BODY_FIELDS_MAX];
+  size_t count;
+  if (!json_split_object(body, fields, BODY_FIELDS_MAX, &count))
     return reject_field(r, TEXT_LIT("runs"), "expected an object such as {\"task\": …}, got %.*s",
                         shown_length(body), body.ptr);
-  if (!take_members(r, body, &seen)) return false;
+  if (!take_members(r, fields, count)) return false;
   if (r->out->wait_ms) return reject_field(r, TEXT_LIT("wait"), "cannot be used in a batch");
   if (r->out->checks_input)
     return reject_field(r, TEXT_LIT("check_input"), "cannot be used in a batch");

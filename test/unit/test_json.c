@@ -379,6 +379,21 @@ static void fields_and_elements_are_iterated(void **state) {
   assert_false(json_next_element(&array, &value));
 }
 
+static void an_object_is_split_and_validated(void **state) {
+  static const char *const invalid[] = {"",         "[]",         "{",     "{\"a\":1", "{\"a\":1,}",
+                                        "{\"a\" 1}", "{\"a\":[1,]}", "{1:2}", "{} {}"};
+  struct ff_pair fields[2];
+  size_t count;
+  (void)state;
+  assert_true(json_split_object(TEXT_LIT(" { } "), fields, 2, &count) && count == 0);
+  assert_true(json_split_object(TEXT_LIT("{\"a\" : [1], \"b\":2, \"c\":3}"), fields, 2, &count));
+  assert_int_equal(count, 2);
+  assert_true(text_equal_c(fields[0].key, "\"a\"") && text_equal_c(fields[0].value, "[1]"));
+  assert_false(json_split_object(TEXT_LIT("{\"a\":1,\"b\":2,\"c\":?}"), fields, 2, &count));
+  for (size_t i = 0; i < ARRAY_LEN(invalid); i++)
+    assert_false(json_split_object(ff_text(invalid[i]), fields, 2, &count));
+}
+
 static void tighter_limits_are_exact(void **state) {
   static const struct {
     const char *text;
@@ -433,6 +448,7 @@ int main(void) {
       JSON_TEST(scanning_agrees_with_reading),
       JSON_TEST(scanning_takes_any_depth_and_changes_nothing),
       JSON_TEST(fields_and_elements_are_iterated),
+      JSON_TEST(an_object_is_split_and_validated),
       JSON_TEST(tighter_limits_are_exact),
   };
   return cmocka_run_group_tests(tests, NULL, NULL);

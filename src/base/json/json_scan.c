@@ -63,3 +63,18 @@ bool json_next_field(struct json_cursor *c, struct ff_str *key, struct ff_str *v
 bool json_next_element(struct json_cursor *c, struct ff_str *value) {
   return start_item(c, '[', ']') && json_skip_value(c, value);
 }
+
+bool json_split_object(struct ff_str text, struct ff_pair *fields, size_t capacity, size_t *count) {
+  struct json_cursor c = {.text = text};
+  *count = 0;
+  if (json_peek(&c) != '{') return false;
+  c.at++;
+  for (bool first = true; json_next_item(&c, '}', first); first = false) {
+    struct ff_pair field;
+    if (json_peek(&c) != '"' || !json_skip_value(&c, &field.key) || !json_skip_colon(&c) ||
+        !json_skip_value(&c, &field.value))
+      return false;
+    if (*count < capacity) fields[(*count)++] = field;
+  }
+  return !c.problem && json_expect_end(&c);
+}

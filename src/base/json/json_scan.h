@@ -18,4 +18,9 @@ bool json_scan_all(struct ff_str text, struct ff_str *value, struct json_error *
 bool json_next_field(struct json_cursor *, struct ff_str *key, struct ff_str *value);
 bool json_next_element(struct json_cursor *, struct ff_str *value);
 
+/* Validates an object and finds its fields in one pass. It stores the first `capacity` fields, and sets *count to their
+ * number. Keys keep their quotes. Returns false unless the text is exactly one object, apart from white space. */
+bool json_split_object(struct ff_str text, struct ff_pair *fields, size_t capacity,
+                       size_t *count) MUST_USE;
+
 #endif

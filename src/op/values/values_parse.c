@@ -58,13 +58,19 @@ static enum ff_rc inside(const struct reader *r, enum ff_rc rc, const char *name
   return rc;
 }
 
+/* The name must not be empty. Comparing the first letter saves the call for most fields. */
+static bool has_name(const struct ff_field *f, struct ff_str name) {
+  return f->name[0] == name.ptr[0] && text_equal_c(name, f->name);
+}
+
 /* Looks at `from` first, and at those before it last: objects mostly have their members in our order. */
 static const struct ff_field *field_from(const struct ff_struct *s, uint32_t from,
                                          struct ff_str name) {
+  if (!name.len) return NULL;
   for (uint32_t i = from; i < s->field_count; i++)
-    if (text_equal_c(name, s->fields[i].name)) return &s->fields[i];
+    if (has_name(&s->fields[i], name)) return &s->fields[i];
   for (uint32_t i = 0; i < from; i++)
-    if (text_equal_c(name, s->fields[i].name)) return &s->fields[i];
+    if (has_name(&s->fields[i], name)) return &s->fields[i];
   return NULL;
 }
 
