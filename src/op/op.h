@@ -335,6 +335,7 @@ struct list_due_args {
   const struct due_item *after; /* NULL = from the oldest; else what is behind this one */
   uint32_t without; /* a bit for each kind that is left to others */
   int64_t purge_from; /* no expired run is due before this time */
+  int64_t until; /* if it isn't 0, next_due_at may ignore later times */
   bool only_finished; /* reads only the runs that have finished */
 };
 struct list_due_result {

@@ -29,6 +29,7 @@ struct record_scan {
   bool after, backwards;
   bool keys_only; /* see eligible_key.h */
   bool may_skip_unfinished; /* see finished_scan.h */
+  int64_t until; /* of a range that is ordered by time: if it isn't 0, a store may omit later records */
   uint32_t limit;
   const void **records; /* out, in the arena */
   uint32_t count;       /* out */

@@ -21,5 +21,7 @@ void poll_claims(struct engine *);
 /* ---- poll_due.c ---- */
 /* Schedules the scanners for the earliest due times in the store. */
 void poll_due_times(struct engine *, int64_t now);
+/* How far polls and scans look ahead while the store keeps dead rows. Returns 0 if the engine doesn't poll. */
+int64_t poll_due_until(const struct engine *, int64_t now);
 
 #endif

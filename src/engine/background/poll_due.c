@@ -66,6 +66,11 @@ static bool is_about_resting_runs(const struct engine *e, const struct store_pro
          probe->value < e->due->purge_from;
 }
 
+int64_t poll_due_until(const struct engine *e, int64_t now) {
+  int64_t every_ms = interval_shortest_ms(e, SCANNERS_TIMED, 0);
+  return every_ms ? now + 2 * every_ms : 0;
+}
+
 void poll_due_times(struct engine *e, int64_t now) {
   struct execution phases[FF_lifecycle_phase_COUNT] = {0}; /* the other indexes have no prefix */
   struct store_probe probes[PROBES_MAX];
@@ -73,7 +78,7 @@ void poll_due_times(struct engine *e, int64_t now) {
   uint32_t count = 0, scanners = 0;
   int64_t began_us = clock_monotonic_us(), every_ms = interval_shortest_ms(e, SCANNERS_TIMED, 0);
   e->due->next_poll = every_ms ? now + every_ms : INT64_MAX;
-  int64_t from = scan_poll_from(e, now), until = now + 2 * every_ms;
+  int64_t from = scan_poll_from(e, now), until = poll_due_until(e, now);
   for (const struct due_index *d = due_indexes; d < due_indexes + ARRAY_LEN(due_indexes); d++) {
     unsigned ranges = d->index == INDEX_execution_due ? FF_lifecycle_phase_COUNT : 1;
     if (!(d->scanners & e->due->scanning)) continue;

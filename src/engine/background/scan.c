@@ -6,6 +6,7 @@
  */
 #include "engine/background/scan.h"
 
+#include "engine/background/poll.h"
 #include "engine/background/scan_budget.h"
 #include "engine/background/scan_flow.h"
 #include "engine/background/scan_quota.h"
@@ -178,8 +179,10 @@ static void apply_items(struct engine *e, const struct due_item *items, uint32_t
 
 /* A page of nothing but executions that wake up has more behind it, as a rule. False: something stands in the way, and
  * whoever takes them one by one finds out what. */
-static bool wake_many(struct engine *e, uint32_t *processed, struct due_item *last) {
+static bool wake_many(struct engine *e, const struct due_item *after, uint32_t *processed,
+                      struct due_item *last) {
   struct wake_due_args args = {.size = sizeof args, .limit = WAKE_AT_ONCE};
+  if (after && e->store->keeps_dead_rows) args.after = *after;
   struct wake_due_result result = {.has_more = true};
   struct ff_error error;
   bool ok = true;
@@ -217,6 +220,7 @@ struct look {
   uint32_t processed;
   bool batches_purges; /* retention may rest */
   bool only_finished;  /* see list_due */
+  bool skips_future;   /* later polls find the due times that they can reach */
   uint32_t expired;    /* since the look began */
 };
 
@@ -247,6 +251,7 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
                                .after = look->behind ? &look->last : NULL,
                                .without = look->without,
                                .purge_from = look->batches_purges ? e->due->purge_from : 0,
+                               .until = look->skips_future ? poll_due_until(e, store_now(e)) : 0,
                                .only_finished = look->only_finished};
   struct list_due_result due;
   arena_init(&arena);
@@ -262,7 +267,7 @@ static uint32_t scan_page(struct engine *e, struct look *look, uint32_t *errors)
   } else if (seen) {
     uint32_t before = look->processed;
     struct due_item last = due.last;
-    bool woken = all_wake_up(&due) && wake_many(e, &look->processed, &last);
+    bool woken = all_wake_up(&due) && wake_many(e, args.after, &look->processed, &last);
     if (woken && look->processed > before) due.last = last;
     else if (due.count) apply_items(e, due.items, due.count, &look->processed, errors);
     if (due.from < look->ours_from) look->ours_from = due.from;
@@ -321,6 +326,7 @@ static uint32_t scan_rounds(struct engine *e, uint32_t scanners, int64_t now, bo
   struct look look = {.now = now, .without = kinds_without(scanners)};
   bool skips_past = look.without || (e->store->keeps_dead_rows && !is_requested);
   look.usual = skips_past && scanners == e->due->scanning;
+  look.skips_future = e->store->keeps_dead_rows && reads_only_what_is_due(e, is_requested);
   look.batches_purges = !is_requested && !e->clock && !e->options.manual;
   uint32_t before = *errors, at_start = 0;
   bool begins = true;
@@ -378,7 +384,8 @@ void scan_finished_runs(struct engine *e, int64_t now) {
                       .last = {.stored_at = from},
                       .behind = from > 0,
                       .batches_purges = true,
-                      .only_finished = true};
+                      .only_finished = true,
+                      .skips_future = from > 0};
   uint32_t errors = 0;
   if (scan_page(e, &look, &errors) == SCAN_BATCH || look.processed || errors) scan_hint(e, now);
 }

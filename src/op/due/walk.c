@@ -23,6 +23,14 @@ void declare_due(struct declare *d, uint32_t phases, const struct execution *fro
   }
 }
 
+void declare_due_until(struct declare *d, uint32_t phases, const struct execution *from, bool after,
+                       int64_t until) {
+  for (unsigned i = 0; i < FF_lifecycle_phase_COUNT; i++) {
+    struct execution at = start(from, i);
+    if (has(phases, i)) declare_scan_until(d, INDEX_execution_due, &at, after, until);
+  }
+}
+
 enum ff_rc due_open(struct tx *tx, uint32_t phases, const struct execution *from, bool after,
                     uint32_t expect, struct due_walk *w) {
   enum ff_rc worst = FF_OK;

@@ -17,6 +17,9 @@ struct due_walk {
 /* The walk starts after the next_due_at, partition and id of `from`, or at the beginning if `after` is false. */
 void declare_due(struct declare *, uint32_t phases, const struct execution *from, bool after,
                  uint32_t expect);
+/* Lets the walk omit the runs that are due after `until`. Only for reads. */
+void declare_due_until(struct declare *, uint32_t phases, const struct execution *from, bool after,
+                       int64_t until);
 enum ff_rc due_open(struct tx *, uint32_t phases, const struct execution *from, bool after,
                     uint32_t expect, struct due_walk *) MUST_USE;
 /* Returns NULL at the end. */

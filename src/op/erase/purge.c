@@ -350,6 +350,7 @@ static void due_declare(struct declare *d, const void *args, const void *prep) {
   struct execution from = due_start(a);
   (void)prep;
   declare_due(d, due_phases(a), &from, a->after, a->limit + 1);
+  if (a->until) declare_due_until(d, due_phases(a), &from, a->after, a->until);
 }
 
 static void see_next_due(struct list_due_result *r, int64_t due_at) {

@@ -113,6 +113,7 @@ static struct record_scan scan_of(const struct range *r) {
                               .after = r->last ? true : r->after,
                               .backwards = r->backwards,
                               .may_skip_unfinished = r->may_skip_unfinished,
+                              .until = r->until,
                               .limit = r->wanted - r->loaded};
 }
 
@@ -250,6 +251,11 @@ void declare_absent_execution(struct declare *d, struct exec_id id) {
 void declare_scan(struct declare *d, enum index_id index, const void *from, bool after,
                   uint32_t expect) {
   range_find(d->overlay, index, from, after, false)->wanted += expect ? expect : 1;
+}
+
+void declare_scan_until(struct declare *d, enum index_id index, const void *from, bool after,
+                        int64_t until) {
+  range_find(d->overlay, index, from, after, false)->until = until;
 }
 
 void declare_scan_backwards(struct declare *d, enum index_id index, const void *from, bool after,

@@ -48,6 +48,7 @@ struct range {
   uint32_t start_len;
   bool after, backwards, may_skip_unfinished;
   const void *from;
+  int64_t until; /* see declare_scan_until */
   uint32_t wanted, loaded;
   uint32_t foreseen[TX_FORESIGHTS], foreseen_round; /* tx_scan_next_unseen */
   bool complete, asked, has_packed_steps;

@@ -221,6 +221,9 @@ void declare_get(struct declare *, enum record_kind, const void *key);
 void declare_get_absent(struct declare *, enum record_kind, const void *key);
 void declare_absent_execution(struct declare *, struct exec_id);
 void declare_scan(struct declare *, enum index_id, const void *from, bool after, uint32_t expect);
+/* Lets a store end a declared range at this time. Only for reads of an index that is ordered by time. */
+void declare_scan_until(struct declare *, enum index_id, const void *from, bool after,
+                        int64_t until);
 void declare_scan_backwards(struct declare *, enum index_id, const void *from, bool after,
                             uint32_t expect);
 

@@ -115,17 +115,22 @@ static bool publish(void *connection, const char *channel, const char *payload) 
 static bool poll_changes(struct listening *l, void (*take)(void *user, const char *payload),
                          void *user) {
   const char *schema = l->store->target.schema;
-  struct buffer sql;
+  struct buffer sql, floor;
   buffer_init(&sql);
+  buffer_init(&floor);
   buffer_append_c(&sql, "SELECT pg_current_snapshot(),greatest((SELECT max(event_id) FROM ");
   postgres_table(&sql, schema, "event", "");
   buffer_append_c(&sql, "),(SELECT max(id_1) FROM ");
   postgres_table(&sql, schema, "event_pack", "");
   buffer_append_c(&sql, ")),(SELECT min(due_at)<=extract(epoch FROM clock_timestamp())*1000 FROM ");
   postgres_table(&sql, schema, "submission", "");
+  bool has_floor = postgres_encode_submission_floor(l->store, l->conn, &floor);
+  if (has_floor) buffer_append_c(&sql, " WHERE due_at>=" POSTGRES_SUBMISSION_FLOOR("$1"));
   buffer_append_char(&sql, ')');
-  PGresult *r = postgres_exec(l->conn, sql.ptr, NULL, POSTGRES_BRIEF_MS);
+  const char *params[] = {has_floor ? floor.ptr : NULL, NULL};
+  PGresult *r = postgres_exec(l->conn, sql.ptr, params, POSTGRES_BRIEF_MS);
   buffer_fini(&sql);
+  buffer_fini(&floor);
   bool ok = PQntuples(r) == 1;
   if (ok) {
     uint64_t snapshot_hash = hash_fnv1a64(PQgetvalue(r, 0, 0), (size_t)PQgetlength(r, 0, 0));

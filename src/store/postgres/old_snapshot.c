@@ -5,7 +5,10 @@
  * them after enough updates of runs. This engine counts its own updates, and PostgreSQL's statistics add those of other
  * engines after a short delay.
  */
+#include "base/ids/ids.h"
 #include "store/postgres/transaction.h"
+
+#include <stdio.h>
 
 enum { CHECK_EVERY_US = 5000000, CHECK_EVERY_UPDATES = 4000, MANY_UPDATES = 8000 };
 enum { COLUMN_XMAX, COLUMN_OLDEST, COLUMN_AGE_MS, COLUMN_UPDATES };
@@ -79,4 +82,18 @@ void postgres_check_old_snapshot(struct postgres_session *c) {
   postgres_pipe_clear(c);
   buffer_fini(&sql);
   old->is_checking = false;
+}
+
+void postgres_warn_of_missed_run(const struct postgres_store *store, const char *what,
+                                 const char *table, const char *key) {
+  struct exec_id run = {.partition = (uint16_t)((uint8_t)key[2] << 8 | (uint8_t)key[3])};
+  struct ff_id id;
+  char text[320];
+  memcpy(run.uuid.b, key + sizeof(int32_t), sizeof run.uuid.b);
+  exec_id_format_plain(run, &id);
+  snprintf(text, sizeof text,
+           "%s %s for up to two minutes while PostgreSQL had an old snapshot, and have found it "
+           "now; check whether another program writes to the table %s",
+           what, id.text, table);
+  if (store->warn) store->warn(store->warn_user, text);
 }

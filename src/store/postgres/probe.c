@@ -29,6 +29,8 @@ struct query {
   struct buffer sql;
   struct postgres_param *params;
   int param_count, column_count;
+  bool raises_floor; /* of the submissions, which also answers their probe */
+  int64_t first_submission_at;
 };
 
 static unsigned group_of(const struct store_probe *p) {
@@ -43,6 +45,14 @@ static bool is_about_lines(const struct store_probe *p) {
 
 static bool is_answered_by_windows(const struct query *q, const struct store_probe *p) {
   return q->session->windows && is_about_lines(p);
+}
+
+static bool is_about_submissions(const struct store_probe *p) {
+  return p->is_range && p->index == INDEX_submission_due;
+}
+
+static bool is_answered_by_floor(const struct query *q, const struct store_probe *p) {
+  return q->raises_floor && is_about_submissions(p);
 }
 
 static unsigned key_count(const struct store_probe *p) {
@@ -117,7 +127,7 @@ static void build_query(struct query *q) {
   size_t params = 0;
   for (const struct store_probe *p = q->probes; p < q->probes + q->count; p++) {
     struct group *group = &q->groups[group_of(p)];
-    if (is_answered_by_windows(q, p) || group->size++) continue;
+    if (is_answered_by_windows(q, p) || is_answered_by_floor(q, p) || group->size++) continue;
     group->column = columns;
     firsts[columns++] = p;
     params += key_count(p) + 2;
@@ -135,6 +145,10 @@ static void read_values(struct query *q, const PGresult *result) {
       p->value = range.count ? 0 : PROBE_NOTHING;
       continue;
     }
+    if (is_answered_by_floor(q, p)) {
+      p->value = q->first_submission_at;
+      continue;
+    }
     struct group *group = &q->groups[group_of(p)];
     size_t at = ARRAY_HEADER_BYTES + (size_t)ELEMENT_BYTES * group->values_read++;
     INVARIANT(at + ELEMENT_BYTES <= (size_t)PQgetlength(result, 0, group->column));
@@ -145,15 +159,21 @@ static void read_values(struct query *q, const PGresult *result) {
 /* Returns false if a pipeline failed. */
 static bool run_query(struct query *q) {
   struct postgres_session *c = q->session;
+  struct postgres_floor_update floor;
   bool has_lines = false;
-  for (uint32_t i = 0; i < q->count; i++) has_lines |= is_about_lines(&q->probes[i]);
+  for (uint32_t i = 0; i < q->count; i++) {
+    has_lines |= is_about_lines(&q->probes[i]);
+    q->raises_floor |= is_about_submissions(&q->probes[i]) && postgres_uses_submission_floor(c);
+  }
   arena_reset(&c->scratch);
   c->windows = NULL;
   if (has_lines && postgres_uses_windows(c->store) && !postgres_update_windows(c)) return false;
   build_query(q);
   postgres_pipe_begin(c);
+  if (q->raises_floor) postgres_submission_floor_ask(c, &floor);
   uint32_t entry = postgres_pipe_add_text(c, q->sql.ptr, q->params, q->param_count);
   if (!postgres_pipe_run(c)) return false;
+  if (q->raises_floor) q->first_submission_at = postgres_submission_floor_read(c, &floor);
   read_values(q, postgres_pipe_result(c, entry));
   return true;
 }

@@ -76,8 +76,7 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
   const struct record_scan *s = &r->scans[scan];
   struct postgres_session *c = r->c;
   const struct index_info *info = &index_infos[s->index];
-  struct postgres_param params[INDEX_PARTS_MAX + 1];
-  struct buffer limit;
+  struct postgres_param params[INDEX_PARTS_MAX + 2];
   unsigned bits = s->after ? POSTGRES_SCAN_AFTER : 0;
   if (s->backwards) bits |= POSTGRES_SCAN_BACKWARDS;
   if (s->may_skip_unfinished) bits = POSTGRES_SCAN_FINISHED + s->after + 2U * s->backwards;
@@ -85,14 +84,22 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
   if (is_claim(r, s)) bits |= POSTGRES_SCAN_LOCK, c->held_unseen = true;
   for (unsigned i = 0; i < used; i++)
     params[i] = postgres_param_of(&c->out[i], info->parts[i].field, s->from);
-  buffer_init(&limit);
-  postgres_put_i64(&limit, (int64_t)s->limit + r->extra[scan]);
-  params[used] = (struct postgres_param){limit.ptr, limit.len};
+  params[used++] = postgres_param_i64(c, (int64_t)s->limit + r->extra[scan]);
+  if (s->until && bits == POSTGRES_SCAN_AFTER) {
+    bits = POSTGRES_SCAN_UNTIL;
+    params[used++] = postgres_param_i64(c, s->until);
+  } else if (s->index == INDEX_submission_due && !bits && postgres_uses_submission_floor(c)) {
+    struct buffer *floor = &c->out[0]; /* the index has no prefix */
+    buffer_clear(floor);
+    if (postgres_encode_submission_floor(c->store, c->conn, floor)) {
+      bits = POSTGRES_SCAN_FROM_FLOOR;
+      params[used++] = (struct postgres_param){floor->ptr, floor->len};
+    }
+  }
   unsigned index = postgres_index_in_use(s->index);
   r->answers[scan].entry =
       s->keys_only ? add_key_scan(c, params)
-                   : postgres_pipe_add(c, POSTGRES_ST_SCAN(index, bits), params, (int)used + 1);
-  buffer_fini(&limit);
+                   : postgres_pipe_add(c, POSTGRES_ST_SCAN(index, bits), params, (int)used);
 }
 
 /* Whether the scan can share a statement. A claim scans many queues, and a statement for each would

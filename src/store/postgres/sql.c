@@ -388,6 +388,16 @@ static void scan_sql(const char *schema, unsigned index, unsigned bits, struct b
     unsigned variant = bits - POSTGRES_SCAN_FINISHED;
     bits = (variant & 1 ? POSTGRES_SCAN_AFTER : 0) | (variant & 2 ? POSTGRES_SCAN_BACKWARDS : 0);
   }
+  char until[POSTGRES_NAME_MAX + 32];
+  if (bits == POSTGRES_SCAN_UNTIL) {
+    snprintf(until, sizeof until, "t.\"%s\"<=$%u::int8",
+             info->parts[info->prefix_count].field->name, info->part_count + 2u);
+    filter = until;
+    bits = POSTGRES_SCAN_AFTER;
+  } else if (bits == POSTGRES_SCAN_FROM_FLOOR) {
+    filter = "t.due_at>=" POSTGRES_SUBMISSION_FLOOR("$2");
+    bits = 0;
+  }
   if (!(bits & POSTGRES_SCAN_AFTER)) {
     scan_arm(schema, index, info->prefix_count, info->prefix_count, bits, filter, out);
     return;

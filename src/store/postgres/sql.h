@@ -49,6 +49,11 @@ void postgres_tag_events_source(const char *schema, struct buffer *out);
 #define POSTGRES_CLOCK_MS "floor(date_part('epoch',clock_timestamp())*1000)::int8"
 /* A restore keeps the fingerprint, but gives the table meta a new OID. */
 #define POSTGRES_SCHEMA_IDENTITY "(fingerprint#meta.tableoid::int8)"
+/* The due time at which this statement can start to read submissions. The parameter is a JSON object with the earliest
+ * due time of each transaction (submission_floor.c). */
+#define POSTGRES_SUBMISSION_FLOOR(param)                                   \
+  "(SELECT min(value::int8) FROM json_each_text(" param "::text::json) " \
+  "WHERE pg_visible_in_snapshot(key::xid8,pg_current_snapshot()))"
 #define POSTGRES_ROW_CHANGED "another transaction changed the same row"
 #define POSTGRES_GUESS_MS 2000 /* how far an estimated time may lag when the commit checks it */
 enum postgres_kind_statement {
@@ -78,6 +83,8 @@ enum postgres_scan_statement { /* bits */
   POSTGRES_SCAN_PROVE_EMPTY,   /* a value of its own too: fails if the range has a row */
   POSTGRES_SCAN_MANY_LOCKED,   /* POSTGRES_SCAN_MANY for a claim */
   POSTGRES_SCAN_PROVE_COUNT,   /* a check of the guard: ranges have these numbers of rows */
+  POSTGRES_SCAN_UNTIL,         /* POSTGRES_SCAN_AFTER with a last time, which is the last parameter */
+  POSTGRES_SCAN_FROM_FLOOR,    /* of submission_due; the floor is the last parameter */
   /* Four values for record/finished_scan.h: add 1 for a scan after a record, and 2 for one that goes backwards. */
   POSTGRES_SCAN_FINISHED,
   POSTGRES_SCAN_STATEMENTS = POSTGRES_SCAN_FINISHED + 4

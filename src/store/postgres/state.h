@@ -41,12 +41,28 @@ struct postgres_old_snapshot {
   int64_t own_updates_before, all_updates_before; /* at the last check that found no old snapshot */
 };
 
+/* See submission_floor.c. All due times are clock times. */
+struct postgres_submission_floor {
+  int64_t due_at; /* covers every transaction that isn't listed in `open` */
+  int64_t xmax;   /* of the snapshot in which it was read; 0 if there is no floor */
+  int64_t next_id, read_at;   /* the transactions from next_id on began after read_at */
+  int64_t earliest_from_xmax; /* the same for those from xmax on */
+  struct postgres_open_transaction {
+    int64_t id, earliest;
+  } open[128];
+  uint32_t open_count;
+  uint32_t history; /* of the connection that read it, with its server's start time */
+  int64_t started_us;
+  int64_t searched_us; /* monotonic */
+};
+
 /* The windows that an engine's sessions share (windows_update.c). */
 struct postgres_windows {
   _Atomic int64_t unusable_until_us; /* monotonic: there were too many */
   pthread_mutex_t lock;              /* guards the rest */
   struct window_set set;             /* its xmax is 0 if there is none */
   struct arena arena;
+  struct postgres_submission_floor submissions;
   uint32_t generation; /* a session shares its update only if this hasn't changed meanwhile */
   uint32_t history;    /* of the connection that read the set, with its server's start time */
   int64_t started_us;
@@ -264,6 +280,7 @@ static inline struct postgres_session *postgres_session_of(struct store_session 
 static inline void postgres_forget_windows(struct postgres_store *s) {
   pthread_mutex_lock(&s->windows.lock);
   s->windows.set = (struct window_set){0};
+  s->windows.submissions.xmax = 0;
   s->windows.generation++;
   pthread_mutex_unlock(&s->windows.lock);
 }

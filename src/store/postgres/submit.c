@@ -17,7 +17,7 @@
 #include "store/postgres/connection.h"
 #include "store/postgres/submit_checks.h"
 
-#define REVISION "13" /* count it up with every change of the text */
+#define REVISION "14" /* count it up with every change of the text */
 
 #define RAISE(text, code) "RAISE EXCEPTION " text " USING ERRCODE='" code "';\n"
 #define REJECT(text) RAISE(text, "invalid_parameter_value")
@@ -33,6 +33,8 @@ static const char declarations[] =
     "-- revision " REVISION
     "\n"
     "DECLARE\n"
+    /* The transaction gets its ID before the clock is read, because submission_floor.c relies on that order. */
+    "  transaction_id xid8:=pg_current_xact_id();\n"
     "  at_us int8:=floor(extract(epoch FROM clock_timestamp())*1000000);\n"
     "  at int8:=at_us/1000;\n"
     "  namespaces text[]:=CASE WHEN coalesce(namespace,'') IN ('','default') "

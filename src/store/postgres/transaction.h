@@ -77,6 +77,26 @@ void postgres_lines_read(const PGresult *, struct arena *, struct record_scan *)
 /* ---- old_snapshot.c ---- */
 /* Updates the store's keeps_dead_rows if a check is due. Ignores errors, but may drop the connection. */
 void postgres_check_old_snapshot(struct postgres_session *);
+#define POSTGRES_SEARCH_EVERY_US INT64_C(60000000) /* a plain scan checks what the others have skipped */
+/* `key` has the run's partition in four bytes, and then its UUID. */
+void postgres_warn_of_missed_run(const struct postgres_store *, const char *what, const char *table,
+                                 const char *key);
+
+/* ---- submission_floor.c ---- */
+struct postgres_floor_update {
+  struct postgres_submission_floor old;
+  int64_t injected_now; /* only if the store was given a clock */
+  uint32_t generation, entry;
+  bool searches;
+};
+/* Appends the parameter of POSTGRES_SUBMISSION_FLOOR. Without a floor, it skips nothing and this returns false. */
+bool postgres_encode_submission_floor(struct postgres_store *, PGconn *, struct buffer *json);
+bool postgres_uses_submission_floor(const struct postgres_session *);
+/* Queues the statement that raises the floor. */
+void postgres_submission_floor_ask(struct postgres_session *, struct postgres_floor_update *);
+/* Saves the new floor. Returns the first due time, or INT64_MAX if there is none. */
+int64_t postgres_submission_floor_read(struct postgres_session *,
+                                       const struct postgres_floor_update *);
 
 /* ---- windows_update.c ---- */
 bool postgres_uses_windows(const struct postgres_store *);

@@ -4,12 +4,9 @@
  * A session updates a private copy and then shares it. Every set is valid for its own snapshot, so it doesn't matter
  * which session shares last. A new search replaces the windows once a minute, and logs the runs that they had missed.
  */
-#include "base/ids/ids.h"
 #include "store/postgres/transaction.h"
 
-#include <stdio.h>
-
-enum { SEARCH_EVERY_US = 60000000, LINE_PARTS = 5, UPDATE_PARAMS = 12 };
+enum { LINE_PARTS = 5, UPDATE_PARAMS = 12 };
 enum { COLUMN_VALUE = 6, COLUMN_SECOND_VALUE, COLUMN_KIND, COLUMN_STAMP, COLUMN_RUN };
 
 struct update {
@@ -39,7 +36,7 @@ static void copy_shared_windows(struct update *update) {
   if (is_from_same_server(shared, c)) update->old = window_set_copy(&shared->set, &c->scratch);
   update->generation = shared->generation;
   update->searches = !update->old.xmax ||
-                     now_us - shared->searched_us >= (c->writer ? 2 : 1) * (int64_t)SEARCH_EVERY_US;
+                     now_us - shared->searched_us >= (c->writer ? 2 : 1) * POSTGRES_SEARCH_EVERY_US;
   if (update->searches) shared->searched_us = now_us;
   pthread_mutex_unlock(&shared->lock);
 }
@@ -184,20 +181,6 @@ static struct window_set read_windows(const struct update *update, const PGresul
   return set;
 }
 
-static void log_missed_run(const struct postgres_store *store, const char *key) {
-  struct exec_id run = {.partition = (uint16_t)((uint8_t)key[2] << 8 | (uint8_t)key[3])};
-  struct ff_id id;
-  char text[320];
-  memcpy(run.uuid.b, key + sizeof(int32_t), sizeof run.uuid.b);
-  exec_id_format_plain(run, &id);
-  snprintf(text, sizeof text,
-           "claims missed the ready run %s for up to two minutes while PostgreSQL had an old "
-           "snapshot, and can claim it now; check whether another program writes to the table "
-           "execution",
-           id.text);
-  if (store->warn) store->warn(store->warn_user, text);
-}
-
 /* A search returns the first run of each line and priority. The old windows or their next update must have had it. */
 static void log_missed_runs(const struct update *update, const PGresult *rows, int64_t xmax) {
   for (int row = 0; row < PQntuples(rows); row++) {
@@ -206,7 +189,8 @@ static void log_missed_runs(const struct update *update, const PGresult *rows, i
     int64_t stamp = read_number(rows, row, COLUMN_STAMP);
     bool is_new = !window_set_could_see(&update->old, stamp) && stamp <= xmax;
     if (!is_new && !window_set_covers(&update->old, &position))
-      log_missed_run(update->session->store, PQgetvalue(rows, row, COLUMN_RUN));
+      postgres_warn_of_missed_run(update->session->store, "claims missed the ready run",
+                                  "execution", PQgetvalue(rows, row, COLUMN_RUN));
   }
 }
 
@@ -226,7 +210,7 @@ bool postgres_update_windows(struct postgres_session *c) {
   if (set.count > WINDOWS_MAX || has_lost_transactions) {
     postgres_forget_windows(c->store);
     if (!has_lost_transactions)
-      c->store->windows.unusable_until_us = clock_monotonic_us() + SEARCH_EVERY_US;
+      c->store->windows.unusable_until_us = clock_monotonic_us() + POSTGRES_SEARCH_EVERY_US;
     return true;
   }
   if (update.searches && update.old.xmax) log_missed_runs(&update, rows, set.xmax);

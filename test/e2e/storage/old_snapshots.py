@@ -62,7 +62,7 @@ def session_on(postgres):
 class Deployment:
     """Three engines, which reach the database through a proxy. The second also uses a transaction pooler."""
 
-    def __init__(self, stack, work):
+    def __init__(self, stack, work, scans_submissions="first"):
         self.postgres = stack.enter_context(running(Postgres(work, *SETTINGS)))
         self.postgres.sql(SET_UP)
         self.proxy = stack.enter_context(contextlib.closing(Proxy(self.postgres.port)))
@@ -73,7 +73,7 @@ class Deployment:
         for role in ROLES:
             url = f"postgres://{role}@127.0.0.1:{(pooler if role == 'second' else self.proxy).port}/postgres"
             server = dev_server(url, work / f"{role}.log")
-            if self.servers:  # an engine that loses the race for a submission briefly locks the run, so claims skip it
+            if role != scans_submissions:  # the loser of a race for a submission locks the run, so claims skip it
                 server.environment["FF_SUBMISSIONS_INTERVAL_S"] = "0"
             self.servers.append(stack.enter_context(running(server)))
         self.postgres.sql(GATE + TRIGGER)
@@ -103,7 +103,8 @@ class Deployment:
             yield
 
     def missed_runs(self):
-        return [run for server in self.servers for run in re.findall(r"missed the ready run (\S+)", server.output())]
+        warning = r"missed the (?:ready run|submission) (\S+)"
+        return [run for server in self.servers for run in re.findall(warning, server.output())]
 
 
 def complete_jobs(worker, count):
@@ -259,12 +260,16 @@ def claims_match_the_plain_query(work):
 
 
 def buffers_of_a_job(postgres, worker):
+    return buffers_of(postgres, lambda: complete_jobs(worker, 1))
+
+
+def buffers_of(postgres, action):
     """The minimum leaves out background work."""
     total = "SELECT sum(shared_blks_hit + shared_blks_read) FROM pg_stat_statements WHERE userid <> 'app'::regrole"
     counts = []
     for _ in range(10):
         before = int(postgres.sql(total))
-        complete_jobs(worker, 1)
+        action()
         counts.append(int(postgres.sql(total)) - before)
     return min(counts)
 
@@ -283,10 +288,15 @@ def cost_is_flat_and_a_search_finds_missed_runs(work):
             postgres.sql(
                 f"UPDATE flowfabric.execution SET ({fields}) = (SELECT {fields} {READY}) WHERE id = '{hidden[-36:]}'"
             )
+            # This submission is due long before its transaction began.
+            hidden_row = postgres.sql(
+                "BEGIN; SELECT flowfabric.submit('other'); UPDATE flowfabric.submission SET due_at = 1; COMMIT"
+            )
             claimed = claim_mail(server, 2)
             assert shown in claimed
             until(lambda: claimed.extend(claim_mail(server, 1, wait_ms=20_000)) or hidden in claimed, timeout_s=600)
-            assert deployment.missed_runs() == [hidden]
+            until(lambda: postgres.sql("SELECT count(*) FROM flowfabric.submission") == "0", timeout_s=600)
+            assert sorted(run[-36:] for run in deployment.missed_runs()) == sorted([hidden[-36:], hidden_row[-36:]])
             with contextlib.closing(Client(server.port)) as client:
                 age = r"^ff_store_snapshot_age_seconds (\S+)"
                 until(lambda: any(float(s) > 30 for s in re.findall(age, client.request("/metrics"), re.MULTILINE)))
@@ -295,5 +305,71 @@ def cost_is_flat_and_a_search_finds_missed_runs(work):
         until(lambda: all(i["cause"] != "old_snapshot" for i in server.ask("GET", "/v1/overview")[1]["incidents"]))
 
 
+def complete_ready_jobs(worker, count):
+    while count:
+        leases = worker.claim(min(count, 1000), wait_ms=20_000)
+        worker.send("finish", leases)
+        count -= len(leases)
+
+
+def assert_flat_cost(postgres, action, usual):
+    """The cost falls when the engine's polls have passed the recent dead entries."""
+    until(lambda: buffers_of(postgres, action) < 3 * usual, timeout_s=30)
+
+
+def submissions_cost_the_same(deployment, worker):
+    """One transaction stays open meanwhile, so its submission commits far below the floor."""
+
+    def submit_in_sql(count=1):
+        deployment.postgres.sql(f"SELECT flowfabric.submit('job', lane => 'job') FROM generate_series(1, {count})")
+        complete_ready_jobs(worker, count)
+
+    with session_on(deployment.postgres) as application:
+        application.sql("BEGIN; SAVEPOINT inner_block; SELECT flowfabric.submit('job', lane => 'job')")
+        usual = buffers_of(deployment.postgres, submit_in_sql)
+        submit_in_sql(5000)
+        assert_flat_cost(deployment.postgres, submit_in_sql, usual)
+        application.sql("COMMIT")
+        complete_ready_jobs(worker, 1)
+
+
+def timers_cost_the_same(deployment, worker):
+    """The long delay ends beyond the reach of the scans and polls that run when it starts."""
+
+    def delay_job(delay="20ms"):
+        worker.request("/v1/runs", {"task": "job", "delay": delay})
+        complete_ready_jobs(worker, 1)
+
+    usual = buffers_of(deployment.postgres, delay_job)
+    for batch in range(6):
+        runs = [{"task": "job", "key": f"{batch}-{n}", "unique_until": "finished"} for n in range(1000)]
+        worker.request("/v1/runs/batch", {"runs": runs})
+        leases = worker.claim(len(runs))
+        worker.send("wait", leases, name="paid", signal="paid", duration_ms=86_400_000)
+        worker.send("suspend", leases, after=0)
+        worker.request("/v1/runs/batch", {"runs": [run | {"signal": {"name": "paid"}} for run in runs]})
+        complete_ready_jobs(worker, len(runs))
+    assert_flat_cost(deployment.postgres, delay_job, usual)
+    worker.request("/v1/runs", {"task": "job", "delay": "4s"})
+    delay_job()
+    complete_ready_jobs(worker, 1)
+
+
+def cost_of_submissions_and_timers_is_flat(work):
+    with contextlib.ExitStack() as stack:
+        deployment = Deployment(stack, work, scans_submissions="second")
+        with deployment.old_snapshot():
+            worker = Worker(deployment.servers[0].port)
+            timers_cost_the_same(deployment, worker)
+            submissions_cost_the_same(deployment, worker)
+        assert not deployment.missed_runs()
+
+
 if __name__ == "__main__":
-    run_cases([claims_match_the_plain_query, cost_is_flat_and_a_search_finds_missed_runs])
+    run_cases(
+        [
+            claims_match_the_plain_query,
+            cost_is_flat_and_a_search_finds_missed_runs,
+            cost_of_submissions_and_timers_is_flat,
+        ]
+    )
