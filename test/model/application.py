@@ -4,6 +4,7 @@ import itertools
 import json
 import threading
 import urllib.request
+from collections.abc import Callable
 from typing import Any
 
 from conversation import ANSWERS
@@ -16,13 +17,13 @@ CHILD_PROGRAMS = (["fail"], ["sleep"], ["receive"])  # by position in the parent
 
 
 class Application:
-    def __init__(self, url: str, prefix: str) -> None:
+    def __init__(self, url_for: Callable[[int], str], prefix: str) -> None:
         self.prefix = prefix  # of every name, so that histories can share a server
         self.journal: list[tuple[Any, ...]] = []  # (event, run ID, *details), for the methods Model.on_EVENT
-        self.url, self.completing = url, threading.Lock()
+        self.url, self.completing = url_for(1), threading.Lock()
         self.failed_steps: set[tuple[str, str]] = set()
         self.values = itertools.count()
-        self.apps = {number: App(url, name=prefix + "app") for number in VERSIONS}
+        self.apps = {number: App(url_for(number), name=prefix + "app") for number in VERSIONS}
         self.tasks = {number: self.define_tasks(number) for number in VERSIONS}
 
     def define_tasks(self, number: int) -> dict[str, Any]:

@@ -39,7 +39,7 @@ class Deployment(contextlib.ExitStack):
         store_url = self.start_server(store, server)
         command = ["node", str(pathlib.Path(__file__).with_name("client.cjs")), typescript_sdk, self.url]
         self.node = self.spawn(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.database = self.connect_database(store_url) if store == "postgres" else None
+        self.database = self.connect_database(store_url) if store_url.startswith("postgres") else None
 
     def start_server(self, store: str, server: str) -> str:
         """Returns the URL of the store."""
@@ -54,6 +54,10 @@ class Deployment(contextlib.ExitStack):
         self.server, self.url = daemon.process, daemon.origin
         until(lambda: self.connect(daemon.port))
         return store_url
+
+    def url_for(self, version: int) -> str:
+        """The server of this version of the application, and of its worker."""
+        return self.url
 
     def start_store(self, store: str, work: pathlib.Path) -> str:
         if store == "sqlite":

@@ -13,6 +13,7 @@ from deployment import TIMEOUT_S, Deployment
 from history import CLIENT_ROUTES, SQL_ROUTES, Action, Advance, Generator, Submit
 from model import Violation
 from player import Player
+from several_engines import SeveralEngines
 from shrink import shrink
 
 FEATURES = (
@@ -67,8 +68,8 @@ def report_pairs(features: tuple[str, ...], histories: list[set[str]]) -> bool:
 
 
 def store_and_count(text: str) -> tuple[str, int]:
-    if not (match := re.fullmatch(r"(sqlite|postgres|valkey|shards|cluster)=([1-9]\d*)", text)):
-        raise argparse.ArgumentTypeError(f"expected (sqlite|postgres|valkey|shards|cluster)=N, got {text!r}")
+    if not (match := re.fullmatch(r"(sqlite|postgres|valkey|shards|cluster|engines)=([1-9]\d*)", text)):
+        raise argparse.ArgumentTypeError(f"expected (sqlite|postgres|valkey|shards|cluster|engines)=N, got {text!r}")
     return match[1], int(match[2])
 
 
@@ -95,8 +96,8 @@ def check_key_reuse(deployment: Deployment, routes: tuple[str, ...], timeout_s: 
 
 def explore(store: str, seeds: range, options: argparse.Namespace) -> Iterator[set[str]]:
     """Yields the features of each history that passes."""
-    routes = CLIENT_ROUTES + SQL_ROUTES if store == "postgres" else CLIENT_ROUTES
-    with Deployment() as deployment:
+    routes = CLIENT_ROUTES + SQL_ROUTES if store in ("postgres", "engines") else CLIENT_ROUTES
+    with SeveralEngines() if store == "engines" else Deployment() as deployment:
         deployment.start(store, options.server, options.typescript_sdk)
         for seed in seeds:
             player, violation = play(deployment, Generator(seed, routes).history(options.length), options.timeout)

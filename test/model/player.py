@@ -60,7 +60,7 @@ class Player:
         self.deployment, self.timeout_s = deployment, timeout_s
         self.prefix = next(deployment.prefixes)
         self.started_at = self.heartbeat_at = deployment.now
-        self.application = Application(deployment.url, self.prefix)
+        self.application = Application(deployment.url_for, self.prefix)
         self.routes = {name: route(deployment, self.application) for name, route in ROUTES.items()}
         self.model = Model(deployment.now, deployment.shards)
         self.labels = itertools.count(1)

@@ -2,7 +2,10 @@
  * The same random history on every store: identical answers after every call, identical dumps
  * (P9).
  *
- * usage: differential [--servers [K/N]] [--seed N] [--count N] [--steps N] [--verbose]
+ * usage: differential [--servers [K/N] | --engines] [--seed N] [--count N] [--steps N] [--verbose]
+ *
+ * With --engines, three engines share the reference and three share PostgreSQL, which holds an old snapshot. The calls
+ * move between the engines, so their cached rows and windows are often outdated.
  *
  * The reference is compared with the stores that need no server, or with --servers with those that
  * do; K/N runs every N-th history, from the K-th: a history waits for one server at a time, so several
@@ -22,6 +25,7 @@
 #include "test/lib/stores.h"
 #include "test/lib/stream_workload.h"
 
+#include <libpq-fe.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -37,8 +41,10 @@
 static size_t chosen[TEST_STORES];
 static int stores; /* how many of them */
 
+enum { ENGINES_MAX = 3 };
+
 struct side {
-  struct engine *engine;
+  struct engine *engines[ENGINES_MAX];
   struct history *history;
 };
 
@@ -46,6 +52,7 @@ struct run {
   uint64_t seed;
   int64_t clock;
   uint32_t steps, step;
+  uint32_t engine_count, current_engine;
   struct side sides[TEST_STORES];
   bool verbose, servers, has_erased;
 };
@@ -80,7 +87,8 @@ static void side_open(struct run *r, int i) {
       .seed = r->seed, .reads = true, .spoils = true, .strands = true, .unmodeled = true};
   char url[640];
   test_store_place(chosen[i], "differential", "?synchronous=off", url, sizeof url);
-  if (engine_open(ff_text(url), &options, &side->engine, &error) != FF_OK) {
+  for (uint32_t k = 0; k < r->engine_count; k++, options.open.seed += UINT32_MAX) {
+    if (engine_open(ff_text(url), &options, &side->engines[k], &error) == FF_OK) continue;
     fprintf(stderr, "%s: %s: %s\n", url, ff_code_name(error.code), error.detail);
     exit(2);
   }
@@ -88,8 +96,34 @@ static void side_open(struct run *r, int i) {
 }
 
 static void side_close(struct run *r, int i) {
-  engine_close(r->sides[i].engine);
+  for (uint32_t k = 0; k < r->engine_count; k++) engine_close(r->sides[i].engines[k]);
   history_free(r->sides[i].history);
+}
+
+/* An engine would notice the old snapshot only after thousands of updates. */
+static struct engine *engine_of(const struct run *r, int i) {
+  struct engine *engine = r->sides[i].engines[r->current_engine];
+  if (r->engine_count > 1) engine->store->keeps_dead_rows = true;
+  return engine;
+}
+
+/* An engine makes a few calls in a row, so that it also uses the rows that it has just cached. */
+static void choose_engine(struct run *r, uint32_t call) {
+  uint64_t random = hash_mix64(hash_mix64(r->seed) + call);
+  if (!call || random % 3 == 0) r->current_engine = (uint32_t)(random / 3 % r->engine_count);
+}
+
+/* Leaves PostgreSQL as the only store besides the reference. Returns NULL if it is not installed. */
+static PGconn *hold_old_snapshot(void) {
+  char url[640];
+  if (strcmp(test_store(chosen[1]), "postgres") != 0) return NULL;
+  stores = 2;
+  test_store_place(chosen[1], "differential", "", url, sizeof url);
+  strstr(url, "schema=")[-1] = '\0';
+  PGconn *report = PQconnectdb(url);
+  PQclear(PQexec(report, "BEGIN ISOLATION LEVEL REPEATABLE READ;SELECT 1"));
+  INVARIANT(PQtransactionStatus(report) == PQTRANS_INTRANS);
+  return report;
 }
 
 /* ---- comparing ---- */
@@ -115,7 +149,7 @@ static bool same_dumps(struct run *r) {
   struct buffer dumps[TEST_STORES];
   for (int i = 0; i < stores; i++) {
     buffer_init(&dumps[i]);
-    engine_dump(r->sides[i].engine, &dumps[i]);
+    engine_dump(engine_of(r, i), &dumps[i]);
   }
   bool ok = same(r, "dump", dumps);
   for (int i = 0; i < stores; i++) buffer_fini(&dumps[i]);
@@ -130,7 +164,7 @@ static void call_side(struct run *r, int i, struct buffer *text, char *name, siz
   const struct op_info *info = &op_infos[call->op];
   struct ff_error error = {.retry_after_ms = -1};
   void *result = heap_zalloc(info->result_size);
-  enum ff_rc rc = engine_call(side->engine, call->op, call->args, result, &error);
+  enum ff_rc rc = engine_call(engine_of(r, i), call->op, call->args, result, &error);
   history_print_call(call, text);
   buffer_append_c(text, " -> ");
   history_print_answer(call->op, rc, result, &error, text);
@@ -179,8 +213,8 @@ static void step_time(struct run *r) {
   for (int i = 0; i < stores; i++) due = history_dice(r->sides[i].history, 3) == 0;
   for (int i = 0; due && i < stores; i++) {
     /* On a shared store, this scan is periodic. On SQLite, its interval starts when a run is blocked. */
-    unblock_hint(r->sides[i].engine, r->clock);
-    for (int n = 0; n < 100 && engine_step(r->sides[i].engine, r->clock); n++) {
+    unblock_hint(engine_of(r, i), r->clock);
+    for (int n = 0; n < 100 && engine_step(engine_of(r, i), r->clock); n++) {
     }
   }
   if (r->verbose)
@@ -197,12 +231,12 @@ static bool call_for_key(struct run *r, int i, struct key_workload *w, struct bu
   if (client < 0) return false;
   const void *args = key_workload_call(w, client, &op);
   void *result = heap_zalloc(op_infos[op].result_size);
-  enum ff_rc rc = engine_call(r->sides[i].engine, op, args, result, &error);
+  enum ff_rc rc = engine_call(engine_of(r, i), op, args, result, &error);
   history_print_answer(op, rc, result, &error, text);
   key_workload_answer(w, client, rc == FF_OK ? result : NULL, &error);
   values_free(*(struct ff_memory **)result);
   free(result);
-  for (int n = 0; n < 100 && engine_step(r->sides[i].engine, r->clock); n++) {
+  for (int n = 0; n < 100 && engine_step(engine_of(r, i), r->clock); n++) {
   }
   return true;
 }
@@ -215,9 +249,12 @@ static bool race_for_keys(struct run *r) {
   for (int i = 0; i < stores; i++) {
     struct key_workload *w = key_workload_new(r->seed);
     int calls = 0;
+    choose_engine(r, 0);
     buffer_init(&texts[i]);
-    for (r->clock = start; calls < CALLS_MAX && call_for_key(r, i, w, &texts[i]); r->clock++)
-      calls++, buffer_append_char(&texts[i], '\n');
+    for (r->clock = start; calls < CALLS_MAX && call_for_key(r, i, w, &texts[i]); r->clock++) {
+      choose_engine(r, (uint32_t)++calls);
+      buffer_append_char(&texts[i], '\n');
+    }
     const char *violation = key_workload_violation(w);
     if (!violation && calls == CALLS_MAX) violation = "an input or a message was never delivered";
     if (violation) printf("VIOLATION on %s: %s\n", test_store(chosen[i]), violation);
@@ -240,10 +277,11 @@ static bool stream_output(struct run *r) {
     const void *args;
     enum op_id op;
     buffer_init(&texts[i]);
-    while ((args = stream_workload_call(w, &op))) {
+    for (uint32_t call = 0; (args = stream_workload_call(w, &op)); call++) {
+      choose_engine(r, call);
       struct ff_error error = {.retry_after_ms = -1};
       void *result = heap_zalloc(op_infos[op].result_size);
-      enum ff_rc rc = engine_call(r->sides[i].engine, op, args, result, &error);
+      enum ff_rc rc = engine_call(engine_of(r, i), op, args, result, &error);
       history_print_answer(op, rc, result, &error, &texts[i]);
       buffer_append_char(&texts[i], '\n');
       stream_workload_answer(w, rc == FF_OK ? result : NULL, &error);
@@ -268,6 +306,7 @@ static bool run_history(struct run *r) {
   for (int i = 0; i < stores; i++) side_open(r, i);
   for (r->step = 1; ok && r->step <= r->steps; r->step++) {
     bool time = false;
+    choose_engine(r, r->step);
     for (int i = 0; i < stores; i++) time = history_dice(r->sides[i].history, 100) < 18;
     if (time)
       step_time(r);
@@ -311,7 +350,7 @@ static int uncovered(void) {
 struct plan {
   uint64_t seed, count, steps;
   uint32_t part, parts; /* every parts-th history, from the part-th */
-  bool one, servers, verbose;
+  bool one, servers, several_engines, verbose;
 };
 
 static uint64_t number(const char *text) { return text ? strtoull(text, NULL, 10) : 0; }
@@ -323,6 +362,8 @@ static bool read_plan(char **argv, struct plan *p) {
     } else if (strcmp(*arg, "--servers") == 0) {
       p->servers = true;
       if (arg[1] && sscanf(arg[1], "%u/%u", &p->part, &p->parts) == 2) arg++;
+    } else if (strcmp(*arg, "--engines") == 0) {
+      p->servers = p->several_engines = true;
     } else if (strcmp(*arg, "--seed") == 0 && arg[1]) {
       p->seed = number(*++arg);
       p->one = true;
@@ -347,12 +388,14 @@ static uint64_t run_all(const struct plan *p, uint64_t *histories) {
   for (uint64_t i = p->part; i < p->count && differences < 3; i += p->parts, ++*histories) {
     struct run r = {.seed = p->seed + i,
                     .steps = (uint32_t)p->steps,
+                    .engine_count = p->several_engines ? ENGINES_MAX : 1,
                     .verbose = p->verbose,
                     .servers = p->servers};
     if (run_history(&r)) continue;
     differences++;
     printf("again: differential%s --seed %llu --steps %llu --verbose\n",
-           p->servers ? " --servers" : "", (unsigned long long)r.seed,
+           p->several_engines ? " --engines" : p->servers ? " --servers" : "",
+           (unsigned long long)r.seed,
            (unsigned long long)p->steps);
   }
   for (int i = 0; i < stores; i++) test_store_remove(chosen[i], "differential");
@@ -364,13 +407,16 @@ int main(int argc, char **argv) {
   uint64_t histories = 0, calls = 0;
   int missing = 0;
   if (argc == 0 || !read_plan(argv, &p))
-    return fprintf(stderr, "usage: differential [--servers [K/N]] [--seed N] [--count N] "
-                           "[--steps N] [--verbose]\n"),
+    return fprintf(stderr, "usage: differential [--servers [K/N] | --engines] [--seed N] "
+                           "[--count N] [--steps N] [--verbose]\n"),
            2;
   stores = (int)test_stores_choose(p.servers, chosen, &missing);
   if (missing && stores == 1) return missing;
+  PGconn *report = p.several_engines ? hold_old_snapshot() : NULL;
+  if (p.several_engines && !report) return missing;
   int64_t start = clock_monotonic_us();
   uint64_t differences = run_all(&p, &histories);
+  PQfinish(report);
   for (int op = 0; op < OP_COUNT; op++) calls += calls_of[op];
   printf("cases: %llu tried, %llu failed\n", (unsigned long long)histories,
          (unsigned long long)differences);
