@@ -289,8 +289,8 @@ class Worker:
         kinds = {self._slots[task.definition.uses_async_slot()] for task in list(self._tasks.values())}
         slots = sum(kind.capacity for kind in kinds)
         leases = self._leases
-        place = self._asks_once.place
-        register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, self._all_queues(), place)
+        place, queues, has_renewer = self._asks_once.place, self._all_queues(), leases.has_renewer
+        register(request, leases.worker_id, leases.lease_ms, slots, self._tasks, queues, place, has_renewer=has_renewer)
         if unserved := self._dispatcher.client.unserved_queues:
             unserved.note_worker(list(self._tasks), self._declared_queues())
         if state := leases.probe_state:

@@ -1,11 +1,14 @@
 """A sync task's log lines don't wait for their commit, but they outlast its process."""
 
+import os
+import signal
+import time
 from pathlib import Path
 
 import pytest
-from conftest import Start
+from conftest import Start, processes
 from flowfabric import App
-from helpers import until
+from helpers import log_of, until
 
 PROGRAM = """
 import os, signal, sys
@@ -37,3 +40,33 @@ def test_every_line_arrives_once_and_in_order(
     until(lambda: (tmp_path / "crashed").exists() and run.status != "running")
     about = {"execution_id": run.id, "attempt_index": 0, "from": "start", "to": "end", "count_limit": 2000}
     assert "".join(frame["payload"] for frame in app.connect().call("read_stream", **about).body["frames"]) == expected
+
+
+def test_the_server_waits_for_a_slow_renewer(start: Start, tmp_path: Path) -> None:
+    """A server on the worker's machine notices its death too, and would close the log first."""
+    app = App(tmp_path / "runs.db")
+    worker = start(PROGRAM.format(isolation=None))
+
+    def renewers() -> list[int]:
+        found = [Path(f"/proc/{pid}/status") for pid in processes("renewer.py")]
+        return [int(status.parent.name) for status in found if is_ready_child(status, worker.pid)]
+
+    until(renewers)
+    [renewer] = renewers()
+    os.kill(renewer, signal.SIGSTOP)
+    try:
+        run = app.remote("chatty").submit(count=50, size=1)
+        worker.wait()
+        time.sleep(0.5)
+    finally:
+        os.kill(renewer, signal.SIGCONT)
+    until(lambda: run.status != "running")
+    assert log_of(app, run.id) == "".join(f"{number} x\n" for number in range(50))
+
+
+def is_ready_child(status: Path, parent: int) -> bool:
+    try:
+        lines = status.read_text().splitlines()
+    except OSError:  # the renewer of another test has exited
+        return False
+    return f"PPid:\t{parent}" in lines and "Threads:\t1" not in lines

@@ -28,6 +28,7 @@ bool local_workers_check(struct engine *e, int64_t now) {
     struct ff_retire_worker_result result = {0};
     struct ff_error error;
     if (!process_has_exited(w->pid, w->process_start)) continue;
+    if (local_workers_awaits_report(e, ff_text(w->instance))) continue;
     enum ff_rc rc = executor_of(e)->owner
                         ? engine_call(e->front, OP_retire_worker, &args, &result, &error)
                         : retire_worker_run(e, &args, &result, &error);

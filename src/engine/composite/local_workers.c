@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-enum { CHECK_INTERVAL_MS = 200 };
+enum { CHECK_INTERVAL_MS = 200, REPORT_WAIT_MS = 5000 };
 
 struct local_workers {
   struct local_worker *first;
@@ -46,6 +46,23 @@ void local_workers_add(struct engine *e, struct ff_str machine, const struct ff_
   if (is_new) atomic_store(&e->due->next_worker_check, 1);
   engine_unlock(e);
   if (is_new) duties_wake(e);
+}
+
+void local_workers_expect_report(struct engine *e, struct ff_str worker_instance_id) {
+  engine_lock(e);
+  struct local_worker *w = *find_link(e, worker_instance_id);
+  if (w) w->reports_exit = true;
+  engine_unlock(e);
+}
+
+bool local_workers_awaits_report(struct engine *e, struct ff_str worker_instance_id) {
+  int64_t now = engine_now(e);
+  engine_lock(e);
+  struct local_worker *w = *find_link(e, worker_instance_id);
+  if (w && !w->exited_at) w->exited_at = now;
+  bool awaits = w && w->reports_exit && now - w->exited_at < REPORT_WAIT_MS;
+  engine_unlock(e);
+  return awaits;
 }
 
 void local_workers_remove(struct engine *e, struct ff_str worker_instance_id) {

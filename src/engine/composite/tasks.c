@@ -108,6 +108,9 @@ enum ff_rc register_tasks_finish(struct engine *e, struct call *call, void *view
   *out = ((const struct store_tasks_result *)r->result)->registration;
   struct ff_neighbor self = {a->worker_instance_id, a->pid, a->process_start};
   local_workers_add(e, a->machine, &self);
+  for (size_t i = 0; i < a->features.count; i++)
+    if (text_equal_c(a->features.items[i], "exit_report"))
+      local_workers_expect_report(e, a->worker_instance_id);
   if (e->clock) test_clock_set_registered(e, a->worker_instance_id, true, a->slots);
   /* They may have died while no engine was watching. */
   for (size_t i = 0; i < out->neighbors.count; i++)

@@ -52,6 +52,7 @@ class Leases:
         if sys.platform == "win32" and self._python:
             # A virtual environment's python.exe starts the interpreter as a child, which can survive stop().
             self._python = getattr(sys, "_base_executable", self._python)
+        self.has_renewer = bool(self._python)
         self.unconfirmed = Unconfirmed(map_table(self.running_steps.source)) if self._python else None
         self._file: LeaseFile | None = None
         self._lock = threading.Lock()

@@ -76,11 +76,13 @@ def register(
     tasks: Tasks,
     queues: Collection[str],
     place: Place,
+    *,
+    has_renewer: bool,
 ) -> None:
     by_pid_only = is_portable() and not isinstance(place, Url)  # macOS and Windows have no /proc
     fields = {
         "protocol": PROTOCOL,
-        "features": FEATURES,
+        "features": (*FEATURES, "exit_report") if has_renewer else FEATURES,
         "worker": worker_id,
         "host": socket.gethostname(),
         "pid": os.getpid(),
