@@ -314,6 +314,10 @@ static void a_large_flow_is_whole(void **state) {
     ff_clear(&page);
   } while (cursor[0]);
   assert_int_equal(found, MEMBERS);
+  struct ff_read_flow_graph_result graph;
+  CALL(read_flow_graph, FF_WITH(read_flow_graph, .flow_id = flow.flow_id), &graph);
+  assert_true(graph.more && graph.members.count == MEMBERS - 1);
+  ff_clear(&graph);
   check_last_member(q);
   ff_close(engine);
 }

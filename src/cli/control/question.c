@@ -77,7 +77,11 @@ int cli_list_waits(struct cli *cli, cli_wait_fn show, void *user) {
         .timeout_at = w->step.due_at};
     show(user, &entry);
   }
-  if (page.more) cli_note(cli, "ff: note: showing only the first %u waiting steps", call.limit);
+  if (page.more)
+    cli_note(cli,
+             "ff: note: showing only the first %u waiting steps; list all of the runs with `ff "
+             "list --status awaiting_signal,awaiting_approval`",
+             call.limit);
   ff_clear(&page);
   return CLI_OK;
 }

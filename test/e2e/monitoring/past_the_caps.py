@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 from e2e.monitoring.on_call import on_pipe, rows
-from e2e.monitoring.operating import SLOW, apply, error, get
+from e2e.monitoring.operating import SLOW, advance, apply, error, get
 from e2e.support.http_api import Server, run_cases, serving
 from e2e.support.stores import empty_store
 from e2e.workers.worker_protocol import HOUR_MS, Worker, problem
@@ -249,6 +249,56 @@ def shared_key(server: Server) -> None:
         assert len(server.operation("find_executions", idempotency_key="shared", **selector)["execution_ids"]) == count
 
 
+def expired_key(_: Server) -> None:
+    settings = {"FF_DEV_MODE": "1", "FF_TEST_CLOCK": "1600000000000", "FF_RETENTION_MS": str(99 * HOUR_MS)}
+    with serving("memory:", **settings) as server:
+        brief = {"queue": "brief", "key": "brief"}
+        oldest = submit_all(server, [{"task": "oldest", **brief}])
+        advance(server, 1)
+        submit_all(server, [{"task": f"b{n:04}", **brief} for n in range(1000)])
+        on_pipe(server, "cancel", "--queue", "brief", "--yes")
+        advance(server, 25 * HOUR_MS)
+        while server.operation("run_scanner", name="dedup_sweep")["processed"]:
+            pass
+        lookup = {"idempotency_key": "brief", "execution_kind": "oldest"}
+        assert "the newest 1000 runs" in server.request("POST", "/v1/ops/find_executions", lookup).text
+        assert ids(list_all(server, key="brief", task="oldest")) == oldest
+
+
+def position_in_queue(server: Server) -> None:
+    submit_all(server, [{"task": "line", "queue": "line"}] * 1001)
+    next_millisecond(server)
+    last = server.submit("line", queue="line")
+    assert "behind 1000 or more runs" in on_pipe(server, "why", last)
+
+
+def dependencies(server: Server) -> None:
+    members = [{"name": f"m{n}", "lane_id": "join", "execution_kind": "join"} for n in range(513)]
+    edges = [{"upstream": member["name"], "downstream": "last"} for member in members]
+    members.append({"name": "last", "lane_id": "join", "execution_kind": "joined"})
+    names = {"flow_kind": "join", "namespace": "join", "creator_identity": "t"}
+    server.operation("create_flow_graph", flow_id=str(uuid4()), members=members, edges=edges, **names)
+    assert "513 pending" in on_pipe(server, "why", *ids(list_all(server, task="joined")))
+
+
+def audit_entries(server: Server) -> None:
+    run = server.submit("audited", queue="audited")
+    for n in range(5001):
+        server.operation("unpause_run" if n % 2 else "pause_run", execution_id=run)
+    page = server.operation("list_audit_entries", execution_id=run, actor="nobody")
+    assert not page.get("entries") and page["next_cursor"], page
+    assert len(on_pipe(server, "audit", "--run", run, "-o", "jsonl").splitlines()) == 5001
+
+
+def waiting_steps(server: Server) -> None:
+    worker = Worker(server)
+    submit_all(server, [{"task": worker.name}] * 1001)
+    for lease in claim_all(worker, 1001):
+        apply(worker, lease, {"type": "wait", "name": "paid", "signal": "paid"}, {"type": "suspend"})
+    assert "only the first 1000 waiting steps" in server.ff("suspended").stderr
+    assert on_pipe(server, "list", "--status", "awaiting_signal,awaiting_approval").count(worker.name) == 1001
+
+
 def approvals(server: Server) -> None:
     worker = Worker(server)
     lease = worker.start()
@@ -283,7 +333,8 @@ def store_of(kind: str) -> Iterator[str]:
 if __name__ == "__main__":
     cases = [search, lost_worker, small_incident, many_causes, flow_statuses, unfinished_runs, limits, completed_runs]
     cases += [id_prefix, approvals]
-    sqlite_cases = [budgets, shared_key, event_readers]
+    sqlite_cases = [budgets, shared_key, event_readers, expired_key, position_in_queue, dependencies, audit_entries]
+    sqlite_cases += [waiting_steps]
     for store in ("sqlite", "postgres", "valkey", "shards"):
         with store_of(store) as store_url, serving(store_url, FF_DEV_MODE="1") as started:
             print(store, flush=True)
