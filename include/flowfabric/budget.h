@@ -66,7 +66,9 @@ struct ff_update_budget_limits_args {
   uint32_t size;
   struct ff_str budget_id;
   struct ff_budget_limits limits;
-  struct ff_pairs expected FF_OMIT_EMPTY; /* the hard limits of those dimensions as the caller saw them; empty = none */
+  /* The limits as the caller saw them: DIMENSION for a hard limit, and soft_limit.DIMENSION for a soft one. An empty
+   * value means that there was no limit. */
+  struct ff_pairs expected FF_OMIT_EMPTY;
 };
 struct ff_update_budget_limits_result {
   struct ff_memory *memory;

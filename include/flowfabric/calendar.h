@@ -248,12 +248,13 @@ FF_OPERATION(pause_schedule, .summary = "Pauses a schedule so that it starts no 
  *
  * Outcomes: resumed; already_satisfied (the schedule was not paused).
  *
- * Errors: schedule_not_found.
+ * Errors: schedule_not_found; state_changed (the schedule has been paused again since `paused_at`).
  */
 struct ff_resume_schedule_args {
   uint32_t size;
   struct ff_str namespace_, name;
   bool make_up;
+  int64_t paused_at FF_OMIT_EMPTY; /* as the caller saw it; 0 = any pause */
 };
 struct ff_resume_schedule_result {
   struct ff_memory *memory;

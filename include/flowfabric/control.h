@@ -96,11 +96,13 @@ FF_OPERATION(pause_run, .summary = "Pauses an unfinished run", .class = "write",
  *
  * Outcomes: released; noop (the run isn't paused, for example because it has finished).
  *
- * Errors: execution_not_found; execution_not_eligible (the run's flow is cancelled).
+ * Errors: execution_not_found; execution_not_eligible (the run's flow is cancelled); state_changed (the run has been
+ * paused again since `paused_at`).
  */
 struct ff_unpause_run_args {
   uint32_t size;
   struct ff_str execution_id;
+  int64_t paused_at FF_OMIT_EMPTY; /* as the caller saw it in describe_run; 0 = any pause */
 };
 struct ff_unpause_run_result {
   struct ff_memory *memory;

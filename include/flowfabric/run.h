@@ -47,6 +47,7 @@ struct ff_describe_run_result {
   bool paused FF_OMIT_EMPTY; /* by pause_run or place_hold, even if a worker still holds the run */
   struct ff_str dismiss_reason; /* as passed to dismiss_run */
   struct ff_strs derived_limits FF_OMIT_EMPTY; /* those of details.limits that limit_by took from the input */
+  int64_t paused_at FF_OMIT_EMPTY; /* by pause_run */
 };
 FF_OPERATION(describe_run, .summary = "Returns a run with its status, input and result",
              .class = "read", .scopes = "read", .credentials = "work", .required = "execution_id",

@@ -40,3 +40,13 @@ enum ff_rc edit_check_conflicts(const char *subject, struct ff_pairs expected,
   }
   return FF_OK;
 }
+
+enum ff_rc edit_check_pause(const char *subject, int64_t seen_paused_at, int64_t paused_at,
+                            struct ff_str reason, struct ff_error *e) {
+  if (!seen_paused_at || paused_at <= seen_paused_at) return FF_OK;
+  return error_set(e, FF_CODE_state_changed,
+                   "the %s has been paused again in the meantime%s" TEXT_FMT
+                   "%s; review it before you end this pause",
+                   subject, reason.len ? " (" : "", TEXT_ARG(text_cut(reason, SHOWN_MAX_BYTES)),
+                   reason.len ? ")" : "");
+}

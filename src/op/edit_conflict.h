@@ -17,5 +17,8 @@ struct ff_str edited_number(struct arena *, uint64_t);
 enum ff_rc edit_check_conflicts(const char *subject, struct ff_pairs expected,
                                 const struct edited_field *, size_t count,
                                 struct ff_error *) MUST_USE;
+/* Rejects the end of a pause that began after the one that its sender saw. 0 is no pause, or any pause. */
+enum ff_rc edit_check_pause(const char *subject, int64_t seen_paused_at, int64_t paused_at,
+                            struct ff_str reason, struct ff_error *) MUST_USE;
 
 #endif

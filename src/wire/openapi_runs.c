@@ -194,6 +194,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
       ",\"expires_at\":" COUNT ",\"warnings\":" LIST_OF(REF("run_warning"))
       ",\"flow\":" TEXT ",\"priority\":" COUNT ",\"retained_until\":" COUNT ",\"share\":" TEXT
       ",\"subject\":" TEXT ",\"event\":" TEXT ",\"paused\":{\"type\":\"boolean\"}"
+      ",\"paused_at\":" COUNT
       ",\"worker\":" TEXT ",\"limits\":" LIST_OF(TEXT) ",\"derived_limits\":" LIST_OF(TEXT)
       ",\"ancestors\":" LIST_OF(OBJECT(
           "\"id\":" TEXT ",\"task\":" TEXT ",\"key\":" TEXT)));

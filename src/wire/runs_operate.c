@@ -200,6 +200,7 @@ static void write_limits(struct buffer *out, const char *name, struct ff_strs li
 void run_write_context(struct buffer *out, const struct ff_describe_run_result *r) {
   write_time(out, "expires_at", r->expires_at);
   write_flag(out, "paused", r->paused);
+  write_time(out, "paused_at", r->paused_at);
   write_time(out, "retained_until", r->details.retained_until);
   write_text(out, "dismiss_reason", r->dismiss_reason);
   write_text(out, "share", r->details.share);

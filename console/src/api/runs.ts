@@ -3,7 +3,7 @@ import { rawFields } from '../lib/json';
 import type { Status } from '../lib/status';
 import { call, get, post, type ApiError } from './http';
 import { userName } from './session';
-import type { Counts, Execution, Failure, QueueState, RetryPlan, Run, Task } from './types';
+import type { Counts, Execution, Failure, QueueState, RetryPlan, Run, RunDetails, Task } from './types';
 
 export interface RunPage {
   runs: Run[];
@@ -81,7 +81,7 @@ export const retryNow = (id: string) => post(`${runPath(id)}/retry-now`);
 export const cancelRun = (id: string, reason: string, status?: string) =>
   post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console', status });
 export const pauseRun = (id: string, reason: string) => post(`${runPath(id)}/pause`, { reason });
-export const unpauseRun = (id: string) => post(`${runPath(id)}/unpause`);
+export const unpauseRun = ({ id, paused_at }: RunDetails) => post<Run>(`${runPath(id)}/unpause`, { paused_at });
 export const dismissRun = ({ id, finished_at }: Run, reason: string) =>
   post(`${runPath(id)}/dismiss`, { reason, finished_at });
 export const editRun = (id: string, changes: object | string) => post(`${runPath(id)}/edit`, changes);

@@ -57,6 +57,7 @@ export interface RunWarning {
 export interface RunDetails extends Run {
   /** The run itself is paused, rather than its task or queue. */
   paused?: boolean;
+  paused_at?: number;
   dismiss_reason?: string;
   warnings?: RunWarning[];
   why?: string;

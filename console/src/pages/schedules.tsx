@@ -158,7 +158,7 @@ function PauseDialog({ schedule }: { schedule: Schedule }) {
 }
 
 function Buttons({ schedule }: { schedule: Schedule }) {
-  const { name } = schedule;
+  const { name, paused_at } = schedule;
   const common = { scope: 'submit', subject: name } as const;
   return (
     <>
@@ -169,8 +169,12 @@ function Buttons({ schedule }: { schedule: Schedule }) {
       >
         Run now
       </ActionButton>
-      {schedule.paused_at ? (
-        <ActionButton {...common} action={() => call('resume_schedule', identify(schedule))} done={`Resumed ${name}`}>
+      {paused_at ? (
+        <ActionButton
+          {...common}
+          action={() => call('resume_schedule', { ...identify(schedule), paused_at })}
+          done={`Resumed ${name}`}
+        >
           Resume
         </ActionButton>
       ) : (

@@ -1,5 +1,5 @@
 /*
- * ff cancel, priority, hold, release-hold, block, unblock, revoke and resume: one or several executions by id,
+ * ff cancel, priority, block, unblock, revoke and resume: one or several executions by id,
  * or all that a filter names, after showing how many and asking.
  */
 #include "cli/args.h"
@@ -25,6 +25,12 @@ struct run_name {
   char text[256 + 1];
 };
 
+/* A run as the user saw it. */
+struct seen_run {
+  int64_t finished_at; /* 0 = unknown */
+  bool is_unstarted;
+};
+
 /* Begun with the first item, so that a question answered with no leaves no document. */
 static struct cli_list *list_of(struct change *change) {
   if (!change->listing) cli_list_begin(&change->list, change->cli);
@@ -43,9 +49,14 @@ const char *cli_change_id(const struct change *change, size_t index) {
   return change->current[index % CALLERS_MAX].text;
 }
 
+static struct seen_run seen_run_at(const struct change *change, size_t index) {
+  struct seen_run seen = {0};
+  cli_spool_get(&change->seen, index, &seen);
+  return seen;
+}
+
 int64_t cli_change_finished_at(const struct change *change, size_t index) {
-  int64_t seen = 0;
-  cli_spool_get(&change->finished_at, index, &seen);
+  int64_t seen = seen_run_at(change, index).finished_at;
   return seen ? seen : change->named_at;
 }
 
@@ -72,7 +83,9 @@ static enum ff_rc apply_cancel(struct change *change, size_t index, struct ff_er
   args.execution_id = ff_text(cli_change_id(change, index));
   args.reason = ff_text(change->reason);
   args.ask = change->ask;
-  args.expected_status = change->selection.args.status;
+  args.expected_status = seen_run_at(change, index).is_unstarted
+                             ? TEXT_LIT("scheduled,queued,throttled,paused,awaiting_children")
+                             : change->selection.args.status;
   enum ff_rc rc = ff_cancel_execution(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "cancel_execution", index,
@@ -98,29 +111,6 @@ static enum ff_rc apply_priority(struct change *change, size_t index, struct ff_
   if (rc != FF_OK) return rc;
   snprintf(now, sizeof(now), "priority %d", (int)change->priority);
   cli_change_print(change, "change_priority", index, now, &result);
-  ff_clear(&result);
-  return rc;
-}
-
-static enum ff_rc apply_hold(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_place_hold_args args = FF_ARGS(place_hold);
-  struct ff_place_hold_result result;
-  args.execution_id = ff_text(cli_change_id(change, index));
-  args.reason_detail = ff_text(change->reason);
-  enum ff_rc rc = ff_place_hold(change->cli->engine, &args, &result, error);
-  if (rc != FF_OK) return rc;
-  cli_change_print(change, "place_hold", index, "held", &result);
-  ff_clear(&result);
-  return rc;
-}
-
-static enum ff_rc apply_release(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_release_hold_args args = FF_ARGS(release_hold);
-  struct ff_release_hold_result result;
-  args.execution_id = ff_text(cli_change_id(change, index));
-  enum ff_rc rc = ff_release_hold(change->cli->engine, &args, &result, error);
-  if (rc != FF_OK) return rc;
-  cli_change_print(change, "release_hold", index, "released", &result);
   ff_clear(&result);
   return rc;
 }
@@ -188,23 +178,23 @@ static enum ff_rc apply_resume(struct change *change, size_t index, struct ff_er
 
 /* ---- which ones ---- */
 
-static void add_id(struct change *change, const char *text, int64_t finished_at) {
+static void add_id(struct change *change, const char *text, struct seen_run seen) {
   struct ff_id id = {0};
   snprintf(id.text, sizeof id.text, "%s", text);
   cli_spool_append(&change->ids, &id);
-  cli_spool_append(&change->finished_at, &finished_at);
+  cli_spool_append(&change->seen, &seen);
   change->count++;
 }
 
 /* A key can be longer than an ID. take_key replaces it with the run's ID. */
-static int add_name(struct change *change, const char *text, int64_t finished_at) {
+static int add_name(struct change *change, const char *text, struct seen_run seen) {
   struct run_name name = {0};
   if (strlen(text) >= sizeof name.text)
     return cli_error(CLI_USAGE, "a run's key has at most %zu bytes, got %zu",
                      sizeof name.text - 1, strlen(text));
   memcpy(name.text, text, strlen(text));
   cli_spool_append(&change->names, &name);
-  add_id(change, "", finished_at);
+  add_id(change, "", seen);
   return CLI_OK;
 }
 
@@ -212,7 +202,8 @@ void cli_change_repeat(struct change *change, size_t index) {
   struct ff_id id;
   cli_spool_get(&change->ids, index, &id);
   cli_spool_append(&change->ids, &id);
-  cli_spool_append(&change->finished_at, &(int64_t){cli_change_finished_at(change, index)});
+  struct seen_run seen = seen_run_at(change, index);
+  cli_spool_append(&change->seen, &seen);
 }
 
 static void show_chosen(struct change *change, const struct ff_execution *e) {
@@ -228,22 +219,24 @@ static bool collect(void *user, const struct ff_execution *execution) {
   struct change *change = user;
   if (change->dry_run && !change->previews) show_chosen(change, execution);
   if (change->count_selected) change->count_selected(change, execution);
-  add_id(change, execution->execution_id.text, execution->completed_at);
+  add_id(change, execution->execution_id.text, (struct seen_run){execution->completed_at});
   return true;
 }
 
-/* A line of `ff list -o jsonl` also has the outcome that the user selected. */
+/* A line of `ff list -o jsonl` also has the state that the user selected. */
 static int add_listed_run(struct change *change, const char *line) {
   const struct json *run = NULL;
   struct arena arena;
-  int64_t finished_at = 0;
+  struct seen_run seen = {0};
   arena_init(&arena);
   bool is_json = json_parse_nul(ff_text(line), &arena, &run, NULL);
   const struct json *id = is_json ? json_member(run, "execution_id") : NULL;
   const struct json *completed_at = is_json ? json_member(run, "completed_at") : NULL;
   bool has_id = id && id->type == JSON_STRING;
-  if (completed_at && !json_i64(completed_at, &finished_at)) finished_at = 0;
-  int code = has_id ? add_name(change, arena_text(&arena, id->text).ptr, finished_at) : CLI_OK;
+  if (completed_at && !json_i64(completed_at, &seen.finished_at)) seen.finished_at = 0;
+  seen.is_unstarted = has_id && json_member(run, "created_at") && !json_member(run, "started_at") &&
+                      !completed_at;
+  int code = has_id ? add_name(change, arena_text(&arena, id->text).ptr, seen) : CLI_OK;
   arena_fini(&arena);
   if (has_id) return code;
   return cli_error(CLI_USAGE, "expected a run ID or a line of `ff list -o jsonl`, got %.60s", line);
@@ -258,11 +251,11 @@ static int read_line(struct change *change, char *line) {
   snprintf(first, sizeof first, "%.*s", (int)strcspn(line, " \t"), line);
   if (*line && !cli_is_id(first)) {
     for (char *end = line + strlen(line); strchr(" \t", end[-1]);) *--end = '\0';
-    return add_name(change, line, 0);
+    return add_name(change, line, (struct seen_run){0});
   }
   for (char *id = strtok_r(line, " \t", &rest); id && code == CLI_OK;
        id = strtok_r(NULL, " \t", &rest))
-    code = add_name(change, id, 0);
+    code = add_name(change, id, (struct seen_run){0});
   return code;
 }
 
@@ -533,7 +526,7 @@ static int change_selected(struct change *change, struct cli_args *args) {
   if (given > 1)
     return cli_usage(cli, "%s expects only one of run IDs, --stdin and a filter", cli->verb->name);
   for (int i = 0; i < args->word_count && code == CLI_OK; i++)
-    code = add_name(change, args->words[i], 0);
+    code = add_name(change, args->words[i], (struct seen_run){0});
   if (change->from_stdin) code = read_ids(change);
   int64_t asked_at = cli_monotonic_ms();
   if (code == CLI_OK && change->count > 1) code = confirm(change);
@@ -591,7 +584,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
       (struct cli_selection){.args = FF_ARGS(query_executions), .is_for_change = true};
   change->ids.record_size = sizeof(struct ff_id);
   change->names.record_size = sizeof(struct run_name);
-  change->finished_at.record_size = sizeof(int64_t);
+  change->seen.record_size = sizeof(struct seen_run);
   change->selection.args.public_state = ff_text(states);
   int option, code = CLI_OK;
   while (code == CLI_OK && (option = cli_args_next(&args)) >= 0) {
@@ -606,7 +599,7 @@ int cli_change_run(struct change *change, const char *states, int argc, char **a
   if (code == CLI_OK) code = change_selected(change, &args);
   cli_spool_fini(&change->names);
   cli_spool_fini(&change->ids);
-  cli_spool_fini(&change->finished_at);
+  cli_spool_fini(&change->seen);
   return code;
 }
 
@@ -663,46 +656,6 @@ const struct cli_verb cli_verb_priority = {
              "change the priority only while a run is waiting for a worker." BULK_NOTES,
     .options = options,
     .run = run_priority,
-};
-
-static int run_hold(struct cli *cli, int argc, char **argv) {
-  struct change change = {.cli = cli,
-                          .apply = apply_hold,
-                          .done = "held",
-                          .moot = FF_CODE_execution_not_eligible,
-                          .why = "they are not waiting for a worker"};
-  return cli_change_run(&change, "waiting,rate_limited", argc, argv);
-}
-
-const struct cli_verb cli_verb_hold = {
-    .name = "hold",
-    .summary = "stop queued runs from starting until you release them",
-    .usage = "hold RUN... | --stdin | FILTER [--reason TEXT] [--dry-run]",
-    .examples = "ff hold RUN --reason 'bad input'\n"
-                "ff hold --queue images --tag customer=acme",
-    .notes = "Workers cannot claim a held run. Use `ff release-hold` to release it." BULK_NOTES,
-    .options = cancel_options,
-    .run = run_hold,
-};
-
-static int run_release(struct cli *cli, int argc, char **argv) {
-  struct change change = {.cli = cli,
-                          .apply = apply_release,
-                          .action = "release the hold on",
-                          .done = "released",
-                          .moot = FF_CODE_execution_not_eligible,
-                          .why = "they are not on hold"};
-  return cli_change_run(&change, "waiting", argc, argv);
-}
-
-const struct cli_verb cli_verb_release_hold = {
-    .name = "release-hold",
-    .summary = "release runs that were held with ff hold",
-    .usage = "release-hold RUN... | --stdin | FILTER [--dry-run]",
-    .examples = "ff release-hold RUN",
-    .notes = "Workers can claim the released runs again." BULK_NOTES,
-    .options = options,
-    .run = run_release,
 };
 
 static int run_block(struct cli *cli, int argc, char **argv) {

@@ -59,7 +59,7 @@ struct change {
   struct cli_spool ids; /* of struct ff_id; a second pass appends to the selected runs */
   size_t count;         /* of the selected runs */
   struct cli_spool names;       /* the IDs and keys that the user gave */
-  struct cli_spool finished_at; /* of int64_t, for each ID: as the user saw it; 0 = unknown */
+  struct cli_spool seen;        /* of struct seen_run, for each ID */
   int64_t named_at;             /* the store's time when the user gave the IDs; 0 = unknown */
   struct ff_id current[CALLERS_MAX]; /* the runs that are being changed, by index modulo CALLERS_MAX */
   size_t changed, passed, moved;

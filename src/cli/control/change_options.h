@@ -1,5 +1,5 @@
 /*
- * The options of the commands in change.c.
+ * The options of the commands in change.c and hold.c.
  */
 #ifndef CLI_CONTROL_CHANGE_OPTIONS_H
 #define CLI_CONTROL_CHANGE_OPTIONS_H

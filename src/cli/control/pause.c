@@ -48,7 +48,8 @@ const struct cli_verb cli_verb_pause = {
 };
 
 static enum ff_rc apply_unpause(struct change *change, size_t index, struct ff_error *error) {
-  struct ff_unpause_run_args args = {FF_SIZES(unpause_run), ff_text(cli_change_id(change, index))};
+  struct ff_unpause_run_args args =
+      *FF_WITH(unpause_run, .execution_id = ff_text(cli_change_id(change, index)));
   struct ff_unpause_run_result result;
   enum ff_rc rc = ff_unpause_run(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;

@@ -120,7 +120,7 @@ static const struct mcp_tool tools[] = {
      mcp_approve_run,
      {WHICH_RUN, {"name", MCP_STRING, "Name of the approval. Required if several are pending."},
       {"key", MCP_STRING, "The approval's `key`, if it has one."},
-      TIME("asked_at", "The approval's `asked_at`"),
+      TIME("asked_at", "Required if the run lists `approvals`. The approval's `asked_at`"),
       {"reject", MCP_BOOLEAN, "Set to true to reject instead of approving."},
       {"comment", MCP_STRING, "Up to 1 KiB of text, shown with the step."}}},
     {"cancel_run", "Cancel a run",

@@ -57,11 +57,25 @@ enum ff_rc mcp_signal_run(struct mcp_call *call) {
   return write_changed_run(call);
 }
 
+/* The agent may have read the run long ago. A waitpoint has no `asked_at` that the agent could pass. */
+static enum ff_rc reject_unseen_question(struct mcp_call *call) {
+  struct ff_describe_run_result run;
+  TRY(ff_describe_run(call->engine, FF_WITH(describe_run, .execution_id = call->run_id), &run,
+                      &call->error));
+  bool has_question = run.details.approvals.count;
+  ff_clear(&run);
+  if (!has_question) return FF_OK;
+  return error_field(&call->error, FF_CODE_invalid_input, "asked_at",
+                     "is required, so that the answer goes to the question that the user saw; "
+                     "take it from the run's `approvals`");
+}
+
 enum ff_rc mcp_approve_run(struct mcp_call *call) {
   struct ff_answer_approval_args *args = call->request.args;
   struct ff_answer_approval_result result;
   args->execution_id = call->run_id;
   args->sender = SENDER;
+  if (!args->asked_at) TRY(reject_unseen_question(call));
   TRY(ff_answer_approval(call->engine, args, &result, &call->error));
   write_text(&call->data, "outcome", ff_text(ff_word(FF_WORD_outcome, result.outcome)));
   ff_clear(&result);

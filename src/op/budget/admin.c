@@ -154,14 +154,18 @@ static bool raises_breached(const struct budget *b, const struct budget_dimensio
 
 static enum ff_rc check_conflicts(struct arena *arena, const struct ff_update_budget_limits_args *a,
                                   const struct budget_dimensions *before, struct ff_error *e) {
-  struct edited_field *fields = ARENA_ARRAY(arena, struct edited_field, a->limits.count);
+  size_t count = 2 * a->limits.count;
+  struct edited_field *fields = ARENA_ARRAY(arena, struct edited_field, count);
   for (size_t i = 0; i < a->limits.count; i++) {
     const struct ff_budget_limit *l = &a->limits.items[i];
     const struct budget_dimension *was = budget_find(before, l->dimension);
-    fields[i] = (struct edited_field){l->dimension, edited_number(arena, was ? was->hard : 0),
-                                      edited_number(arena, l->hard_limit)};
+    struct ff_str soft_name = arena_printf(arena, "soft_limit." TEXT_FMT, TEXT_ARG(l->dimension));
+    fields[2 * i] = (struct edited_field){l->dimension, edited_number(arena, was ? was->hard : 0),
+                                          edited_number(arena, l->hard_limit)};
+    fields[2 * i + 1] = (struct edited_field){soft_name, edited_number(arena, was ? was->soft : 0),
+                                              edited_number(arena, l->soft_limit)};
   }
-  return edit_check_conflicts("budget", a->expected, fields, a->limits.count, e);
+  return edit_check_conflicts("budget", a->expected, fields, count, e);
 }
 
 static enum ff_rc update_run(struct tx *tx, const void *args, const void *prep, void *result,

@@ -4,6 +4,7 @@
 #include "op/execution/pause.h"
 
 #include "flowfabric/control.h"
+#include "op/edit_conflict.h"
 #include "op/execution/block.h"
 #include "op/execution/status.h"
 
@@ -81,10 +82,11 @@ READ_TAKES_ID(unpause_run);
 /* A finished run is not an error, because the run can finish before a lost request is repeated. */
 static enum ff_rc unpause_run(struct tx *tx, const void *args, const void *prep, void *result,
                               struct ff_error *e) {
+  const struct ff_unpause_run_args *a = args;
   struct ff_unpause_run_result *out = result;
   const struct execution *x = NULL;
-  (void)args;
   TRY(execution_load(tx, *(const struct exec_id *)prep, &x, e));
+  TRY(edit_check_pause("run", a->paused_at, x->paused_at, x->pause_reason, e));
   out->outcome = pause_or_hold_applies(x) ? FF_outcome_released : FF_outcome_noop;
   return out->outcome == FF_outcome_noop ? FF_OK : pause_end(tx, x, e);
 }

@@ -136,6 +136,7 @@ static enum ff_rc describe_run(struct tx *tx, const void *args, const void *prep
   r->dismiss_reason = x->dismiss_reason;
   r->expires_at = x->start_by;
   r->paused = pause_or_hold_applies(x);
+  r->paused_at = x->paused_at;
   r->derived_limits = lines_split(tx_arena(tx), x->derived_limits);
   r->left_unread_signals = x->mail_count && x->lifecycle_phase == FF_lifecycle_phase_terminal;
   r->warnings = warnings_view(tx_arena(tx), x);

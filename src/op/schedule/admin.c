@@ -3,6 +3,7 @@
  *
  * Resuming and backfilling only make the schedule due. fire_schedule then decides which runs to create.
  */
+#include "op/edit_conflict.h"
 #include "op/schedule/gaps.h"
 #include "op/schedule/schedule.h"
 
@@ -43,6 +44,7 @@ static enum ff_rc resume_run(struct tx *tx, const void *args, const void *prep, 
   struct ff_resume_schedule_result *r = result;
   const struct schedule *read = NULL;
   TRY(schedule_load(tx, prep, &read, e));
+  TRY(edit_check_pause("schedule", a->paused_at, read->paused_at, read->note, e));
   r->outcome = read->paused_at ? FF_outcome_resumed : FF_outcome_already_satisfied;
   if (!read->paused_at) return FF_OK;
   struct schedule *s = tx_edit_schedule(tx, read);

@@ -35,6 +35,7 @@ const ACTIONS = {
   dismiss: () => ({ button: 'Dismiss…', confirm: 'Dismiss 1 run' }),
   pause: () => ({ button: 'Pause…', confirm: 'Pause 1 run' }),
   unpause: () => ({ button: 'Unpause' }),
+  unpause_if: () => ({ button: 'Unpause' }),
   set_priority: ({ priority }) => ({
     button: 'Change priority…',
     fill: { Priority: `${priority}` },

@@ -17,6 +17,17 @@ test('a running run can be paused and unpaused', async ({ ui, server }) => {
   assert.equal(await server.status(send.id), 'queued');
 });
 
+test('a bulk unpause reports the runs that a paused task still holds', async ({ ui, page, server }) => {
+  await server.work('held-twice', {}, complete());
+  await server.request('tasks/held-twice/pause', {});
+  await server.submit('held-twice', { key: 'still-held' });
+  await ui.open('runs?task=held-twice&status=paused');
+  await ui.click(page.getByLabel('Select still-held'));
+  await ui.press('Unpause…');
+  await ui.confirm('Unpause 1 run');
+  await ui.shows('Skipped 1 run: still held by a paused task');
+});
+
 test('a scheduled run can get a new input and start time', async ({ ui, page, server }) => {
   const id = await server.submit('postcard', { input: { city: 'Pari' }, delay: '30d' });
   await ui.open(`runs/${id}`);

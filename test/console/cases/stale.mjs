@@ -368,6 +368,19 @@ testAction('resume a schedule', {
   request: pausesSchedule,
   done: 'Resumed',
 });
+testAction('resume a schedule that was paused again', {
+  given: schedule(true),
+  button: 'Resume NAME',
+  request: pausesSchedule,
+  done: 'Resumed',
+  meanwhile: async (server, name) => {
+    await server.call('resume_schedule', { name });
+    await server.call('pause_schedule', { name, note: 'fraud review' });
+  },
+  reports: 'fraud review',
+  check: async (server, name) => (await server.call('get_schedule', { name })).schedule.paused_at > 0,
+  expected: true,
+});
 
 test('a slow double click on Run now starts one run', async ({ ui, page, server }) => {
   await ui.open(await schedule()(server, 'impatient'));
@@ -507,6 +520,18 @@ testAction('edit the same limit of a budget', {
   reports: 'calls is now 20',
   check: async (server, name) => (await editBudget.check(server, name)).calls,
   expected: 20,
+});
+testAction('edit a budget whose soft limit has changed', {
+  ...editBudget,
+  fill: { calls: '15' },
+  meanwhile: (server, name) =>
+    server.call('update_budget_limits', {
+      budget_id: budgets.get(name),
+      limits: [{ dimension: 'calls', hard_limit: 10, soft_limit: 8 }],
+    }),
+  reports: 'soft_limit.calls is now 8',
+  check: async (server, name) => (await editBudget.check(server, name)).calls,
+  expected: 10,
 });
 testAction('reset a budget', {
   given: budget,

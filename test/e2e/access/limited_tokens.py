@@ -101,6 +101,8 @@ class Target:
             self.values["handle"] = self.call("claim", lane_id="$task", **CLAIM)["handle"]
         if state in steps:
             self.call(steps[state][0], **steps[state][1])
+        if state == "asking":
+            self.values["asked_at"] = self.call("describe_run", **run)["details"]["approvals"][0]["asked_at"]
         if state in {"suspended", "signaled"}:
             self.call("suspend", **lease, **SUSPENSION)
             self.values["token"] = self.call("read_waitpoint_token", **run, waitpoint_id="$uuid")["token"]

@@ -34,6 +34,8 @@ def throttled_runs(work: pathlib.Path) -> None:
         until(lambda: field_of(world, run, "status") == "throttled")
         assert run_ff(world, "priority", "--tag", "customer=acme", "7", "--yes").returncode == 0
         assert field_of(world, run, "priority") == 7
+        assert run_ff(world, "hold", "--tag", "customer=acme", "--yes").returncode == 0
+        assert field_of(world, run, "status") == "paused"
 
 
 def runs_without_an_error_type(work: pathlib.Path) -> None:

@@ -52,8 +52,10 @@ class Http:
     def pause(self) -> Outcome:
         return self.act("pause")
 
-    def unpause(self) -> Outcome:
-        return self.act("unpause")
+    def unpause(self, **fields: Any) -> Outcome:
+        return self.act("unpause", **fields)
+
+    unpause_if = unpause
 
     def signal(self, name: str, key: str) -> Outcome:
         return self.act(f"signals/{name}?key={key}")
@@ -119,6 +121,13 @@ class CommandLine:
     def cancel(self, run: str = "") -> Outcome:
         return self.ff("cancel", run or self.world.name)
 
+    def cancel_if(self, status: str) -> Outcome:
+        """Passes the run's line of `ff list` as it was before the run started."""
+        assert status == "queued"
+        listed = json.loads(run_ff(self.world, "list", "--key", self.world.name, "-o", "jsonl").stdout)
+        unstarted = {name: value for name, value in listed.items() if name not in ("started_at", "completed_at")}
+        return self.ff("cancel", "--stdin", stdin=json.dumps(unstarted))
+
     def retry(self, finished_at: int) -> Outcome:
         return self.change_listed("retry", finished_at)
 
@@ -171,6 +180,12 @@ class Mcp:
         return Outcome(count=len(data["data"].get("runs", [])))
 
     def approve(self, **fields: Any) -> Outcome:
+        """Adds what an agent that has just described the run would know."""
+        for approval in self.world.run().get("approvals", []):
+            if all(approval.get(name) == fields[name] for name in fields.keys() & {"name", "key"}):
+                assert self.call("approve_run", run=self.world.name).error == "invalid_input"
+                fields = {name: approval[name] for name in approval.keys() & {"key", "asked_at"}} | fields
+                break
         return self.call("approve_run", run=self.world.name, **fields)
 
     def cancel(self, run: str = "", **fields: Any) -> Outcome:

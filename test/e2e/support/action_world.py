@@ -53,6 +53,11 @@ class World:
         self.fail()
         self.seen["finished_at"] = self.run()["finished_at"]
 
+    def given_paused(self) -> None:
+        self.given_queued()
+        self.request("POST", f"/v1/runs/{self.seen['id']}/pause", {})
+        self.seen["paused_at"] = self.run()["paused_at"]
+
     def given_parent(self) -> None:
         self.given_queued()
         self.claim()
@@ -109,6 +114,11 @@ class World:
     def complete(self) -> None:
         self.claim()
         self.server.call("complete", handle=self.handle)
+
+    def pause_again(self) -> None:
+        self.request("POST", f"/v1/runs/{self.seen['id']}/unpause", {})
+        time.sleep(0.002)
+        self.request("POST", f"/v1/runs/{self.seen['id']}/pause", {"reason": "fraud review"})
 
     def retry(self) -> None:
         self.request("POST", f"/v1/runs/{self.seen['id']}/retry", {})

@@ -197,6 +197,7 @@ TOOLS = {
     **each("describe_run list_steps read_logs cancel_run", Sample({"run": "$run"})),
     "preview_retry": Sample({"run": "$run"}, "failed"),
     "retry_run": Sample({"run": "$run", "finished_at": 2**50}, "failed"),
-    **each("signal_run approve_run", Sample({"run": "$run", "name": "ship"}, "asking")),
+    "signal_run": Sample({"run": "$run", "name": "ship"}, "asking"),
+    "approve_run": Sample({"run": "$run", "asked_at": "$asked_at"}, "asking"),
     "start_run": Sample({"task": "$task"}),
 }

@@ -88,10 +88,15 @@ def test_why_explains_a_run_without_a_worker(agent: Agent) -> None:
     assert (started["run"]["queue"], started["run"]["priority"]) == ("nowhere", 9000)
 
 
+def asked_at(agent: Agent, run_id: str, name: str) -> int:
+    approvals = agent.call("describe_run", run=run_id)["run"]["approvals"]
+    return next(approval["asked_at"] for approval in approvals if approval["name"] == name)
+
+
 def test_steps_are_described_in_the_order_they_were_saved(agent: Agent, shop: Shop) -> None:
     run = wait_for_status(shop.countdown.submit(), "awaiting_approval")
     assert [step["name"] for step in agent.call("describe_run", run=run.id)["steps"]] == ["two", "one", "launch"]
-    agent.call("approve_run", run=run.id, comment="go")
+    agent.call("approve_run", run=run.id, asked_at=asked_at(agent, run.id, "launch"), comment="go")
     steps = agent.call("describe_run", run=wait_for_status(run, "failed").id)["steps"]
     assert [step.get("comment", step["name"]) for step in steps] == ["two", "one", "go", "divide"]
     steps = agent.call("list_steps", run=run.id)["steps"]
@@ -130,10 +135,12 @@ def test_signal_and_cancel(agent: Agent, shop: Shop) -> None:
 
 def test_approvals(agent: Agent, shop: Shop) -> None:
     run = wait_for_status(shop.two_questions.submit(), "awaiting_approval")
-    assert agent.error("approve_run", run=run.id)["field"] == "name"
-    assert "no pending approval named" in agent.error("approve_run", run=run.id, name="later")["message"]
-    agent.call("approve_run", run=run.id, name="money", reject=True, comment="too much")
-    agent.call("approve_run", run=run.id)
+    seen = asked_at(agent, run.id, "money")
+    assert agent.error("approve_run", run=run.id, name="money")["field"] == "asked_at"
+    assert agent.error("approve_run", run=run.id, asked_at=seen)["field"] == "name"
+    assert agent.error("approve_run", run=run.id, name="later", asked_at=seen)["code"] == "waitpoint_closed"
+    answered = agent.call("approve_run", run=run.id, name="money", asked_at=seen, reject=True, comment="too much")
+    agent.call("approve_run", run=run.id, asked_at=answered["run"]["approvals"][0]["asked_at"])
     assert run.result(WAIT_S) == [True, False]
     money = agent.call("list_steps", run=run.id)["steps"][1]
     assert (money["by"], money["comment"]) == ("mcp", "too much")
@@ -213,10 +220,12 @@ def test_the_largest_value_that_is_returned_whole(agent: Agent, size: int) -> No
 def test_a_single_item_above_the_size_limit(agent: Agent, shop: Shop) -> None:
     """JSON needs six bytes for a control character, so the questions are too large even after they are cut."""
     run = wait_for_status(shop.survey.submit("\x01" * 600, 20), "awaiting_approval")
+    approvals = shop.app.connect().call("describe_run", execution_id=run.id).body["details"]["approvals"]
+    seen = next(approval["asked_at"] for approval in approvals if approval["name"] == "q0")
     for tool, arguments in (
         ("search_runs", {"task": "survey"}),
         ("describe_run", {"run": run.id}),
-        ("approve_run", {"run": run.id, "name": "q0"}),
+        ("approve_run", {"run": run.id, "name": "q0", "asked_at": seen}),
     ):
         envelope = agent.envelope(tool, **arguments)
         assert envelope["truncated"] and list(envelope["data"]) == ["truncated_json"], tool

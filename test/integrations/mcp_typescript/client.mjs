@@ -49,7 +49,8 @@ with app.worker():
         time.sleep(0.02)
 `;
   execFileSync("python", ["-c", program, `${mode}.db`], { timeout: 300_000 });
-  assert.equal((await call("approve_run", { run: "c" })).run.status, "queued");
+  const [{ asked_at }] = (await call("describe_run", { run: "c" })).run.approvals;
+  assert.equal((await call("approve_run", { run: "c", asked_at })).run.status, "queued");
 
   assert.equal((await client.callTool({ name: "describe_run", arguments: { run: "missing" } })).isError, true);
   await assert.rejects(client.callTool({ name: "drop_store", arguments: {} }), { code: -32602 });

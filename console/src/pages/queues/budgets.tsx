@@ -50,7 +50,12 @@ function EditBudgetDialog({ budget }: { budget: Budget }) {
         ...limit,
         hard_limit: parseBound(field(limit.dimension), `limit for ${limit.dimension}`, Number.MAX_SAFE_INTEGER) ?? 0,
       }));
-    const expected = Object.fromEntries(edited.map((dimension) => [dimension, initial[dimension]]));
+    const expected = Object.fromEntries(
+      limits.flatMap(({ dimension, soft_limit }) => [
+        [dimension, initial[dimension]],
+        [`soft_limit.${dimension}`, `${soft_limit || ''}`],
+      ]),
+    );
     await call('update_budget_limits', { budget_id: budget.budget_id, limits, expected });
     return 'Budget saved';
   };

@@ -126,7 +126,7 @@ function Remedy({ data: { run, execution, steps, input } }: { data: RunData }) {
   const approvers = approversOf(approval, steps);
   if (run.paused)
     return (
-      <ActionButton scope="operate" class="primary" action={() => unpauseRun(run.id)} done="The run is unpaused">
+      <ActionButton scope="operate" class="primary" action={() => unpauseRun(run)} done="The run is unpaused">
         Unpause
       </ActionButton>
     );

@@ -32,6 +32,7 @@ const RUNS_LISTED = 6;
 const IDS_IN_COMMAND = 5;
 export const MAX_PRIORITY = 9000;
 
+/** A result that is a string is the reason for which the action had no effect on the run. */
 type Change = (run: Run) => Promise<unknown>;
 
 interface BulkAction {
@@ -139,7 +140,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'operate',
     statuses: ['paused'],
     command: ['unpause'],
-    prepare: () => (run) => unpauseRun(run.id),
+    prepare: () => async (run) => (await unpauseRun(run)).status === 'paused' && 'still held by a paused task or queue',
     note: 'This does not resume a paused task or queue.',
   },
   priority: {
@@ -296,8 +297,9 @@ async function changeRuns(
   let [processed, reportedAt] = [0, 0];
   const changeOne = async (run: Run) => {
     try {
-      await change(run);
-      tally.changed++;
+      const result = await change(run);
+      if (typeof result === 'string') countEach([result], tally.skips);
+      else tally.changed++;
     } catch (error) {
       if (REJECTIONS.includes((error as ApiError).status)) {
         tally.rejected++;
