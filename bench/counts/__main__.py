@@ -2,7 +2,8 @@
 
 Each release uses its own SDKs. The instructions are those of ff-server, without its timers.
 
-A lone job is also counted while old runs expire. That count includes the timers, and runs without Valgrind.
+A lone job is also counted while old runs expire. That count includes the timers, and runs without Valgrind. So does
+the count of a new process's first submit, from Python and from `ff`.
 """
 
 import argparse
@@ -22,6 +23,7 @@ from peers.servers import FF_SERVER, ROOT, scratch_folder
 
 from .builds import SDKS, build_driver, build_last_release
 from .callgrind import Callgrind
+from .cold import CLIENTS, open_cold_store
 from .session import Session, open_session
 
 Figures = dict[tuple[str, str], float]  # by workload and count
@@ -63,6 +65,10 @@ EXPIRING_TOLERANCES = {"statements": 0.1, "round trips": 0.1, "logged bytes": 0.
 EXPIRING = "lone job, runs expiring"
 EXPIRING_JOBS = 150
 EXPIRING_INTERVAL_S = 0.1
+# A slow process may start its background work before it exits. test/e2e/costs/cold_start.py has the exact limits.
+COLD_TOLERANCES = {"statements": 0.1, "round trips": 0.1}
+COLD_WORKLOADS = {f"first submit, {client}": client for client in CLIENTS}
+COLD_SAMPLES = 6
 LOG_POSITION = "SELECT pg_current_wal_insert_lsn() - '0/0'"
 
 
@@ -104,6 +110,16 @@ def count_while_runs_expire(program: Path, driver: list[str]) -> Figures:
     return {(EXPIRING, count): total / EXPIRING_JOBS for count, total in totals.items()}
 
 
+def count_first_submits(checkout: Path, program: Path) -> Figures:
+    figures: Figures = {}
+    with scratch_folder() as folder, open_cold_store(folder, checkout, program) as store:
+        for name, client in COLD_WORKLOADS.items():
+            samples = [store.submit(client) for _ in range(COLD_SAMPLES)]
+            figures[name, "statements"] = second_lowest([sum(map(len, trips)) for trips in samples])
+            figures[name, "round trips"] = second_lowest([len(trips) for trips in samples])
+    return figures
+
+
 def measure(sdk: str, checkout: Path, program: Path) -> Figures:
     figures: Figures = {}
     with scratch_folder() as folder:
@@ -117,14 +133,17 @@ def measure(sdk: str, checkout: Path, program: Path) -> Figures:
                     values = sorted(sample[count] for sample in samples)
                     figures[name, count] = workload.summarize(values) / workload.size
                     print(f"{checkout.name}, {sdk}, {name}, {count}:", *values, file=sys.stderr)
+        if sdk == "python":
+            figures |= count_first_submits(checkout, program)
         return figures | count_while_runs_expire(program, driver)
 
 
 def compare(sdk: str, old: Figures, new: Figures) -> Iterator[list[str]]:
     """The last cell of a row is empty unless the count has grown by more than its tolerance."""
+    special = {"bulk job": BULK_TOLERANCES, EXPIRING: EXPIRING_TOLERANCES}
+    special |= dict.fromkeys(COLD_WORKLOADS, COLD_TOLERANCES)
     for (name, count), before in old.items():
-        tolerances = {"bulk job": BULK_TOLERANCES, EXPIRING: EXPIRING_TOLERANCES}.get(name, TOLERANCES)
-        after, tolerance = new[name, count], tolerances[count]
+        after, tolerance = new[name, count], special.get(name, TOLERANCES)[count]
         drift = f"over {tolerance:.0%}" if after > before * (1 + tolerance) else ""
         yield [sdk, name, count, format_number(before), format_number(after), f"{after / before - 1:+.1%}", drift]
 

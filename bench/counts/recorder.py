@@ -18,8 +18,9 @@ PERIODIC = re.compile(r'pg_notify|pg_stat_activity|pg_locks|^SELECT ARRAY|"task_
 class Transcript:
     """Follows the messages that a client sends on one connection."""
 
-    def __init__(self, trips: list[RoundTrip]) -> None:
+    def __init__(self, trips: list[RoundTrip], *, keeps_periodic: bool = False) -> None:
         self._trips = trips
+        self._keeps_periodic = keeps_periodic
         self._statements: RoundTrip = []
         self._prepared: dict[bytes, str] = {}
         self._unread = b""
@@ -36,18 +37,18 @@ class Transcript:
             elif kind == b"Q":  # Query
                 self._statements.append(strings[0].decode())
             if kind in b"QSH":  # after Query, Sync or Flush, the client waits for the response
-                if not any(map(PERIODIC.search, self._statements)):
+                if self._keeps_periodic or not any(map(PERIODIC.search, self._statements)):
                     self._trips.append(self._statements)
                 self._statements = []
 
 
 @contextlib.contextmanager
-def recording(port: int, trips: list[RoundTrip]) -> Iterator[int]:
+def recording(port: int, trips: list[RoundTrip], *, keeps_periodic: bool = False) -> Iterator[int]:
     """Appends to `trips`, and yields the relay's port."""
 
     class Relay(socketserver.BaseRequestHandler):
         def handle(self) -> None:
-            transcript = Transcript(trips)
+            transcript = Transcript(trips, keeps_periodic=keeps_periodic)
             with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as database:
                 targets = {self.request: database, database: self.request}
                 for each in targets:

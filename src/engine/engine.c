@@ -16,6 +16,7 @@
 #include "engine/executor/executor.h"
 #include "engine/executor/gate.h"
 #include "engine/executor/internal.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/read.h"
 #include "engine/executor/service_calls.h"
 #include "engine/executor/settings.h"
@@ -23,11 +24,13 @@
 #include "engine/executor/stats.h"
 #include "engine/executor/test_clock.h"
 #include "engine/executor/lanes.h"
+#include "engine/executor/warm_up.h"
 #include "engine/migrate/raise.h"
 #include "engine/search/search.h"
 #include "engine/executor/secret.h"
 #include "store/calls.h"
 #include "store/mark.h"
+#include "store/shard_layout.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -137,12 +140,8 @@ static enum ff_rc stored_partitions(struct engine *e, struct arena *arena, const
                                     uint64_t *count, struct ff_error *error) {
   struct setting key = {.name = ff_text(setting)};
   struct record_get get = {RECORD_KIND_setting, &key, NULL};
-  struct store_session *session;
-  int64_t now;
   *count = 0;
-  TRY(reader_take(e, &session, error));
-  enum ff_rc rc = store_fetch(session, arena, &get, 1, NULL, 0, &now, error);
-  reader_give(e, session);
+  enum ff_rc rc = prefetch_get(e, &get, arena, error);
   if (rc == FF_OK && get.unreadable) {
     if (error) *error = *get.unreadable;
     rc = get.unreadable->rc;
@@ -184,14 +183,18 @@ static enum ff_rc check_deployment(struct engine *e, struct ff_error *error) {
   char values[ARRAY_LEN(partition_counts)][16];
   struct check_setting_args args[ARRAY_LEN(partition_counts)];
   struct call call = {.op = OP_prepare};
-  arena_init(&call.arena);
-  call_reserve(&call, ARRAY_LEN(partition_counts));
+  bool is_stored = true;
   for (size_t i = 0; i < ARRAY_LEN(partition_counts); i++) {
     const struct partition_count *c = &partition_counts[i];
     snprintf(values[i], sizeof values[i], "%u", *count_of(e, c));
     args[i] = (struct check_setting_args){sizeof args[i], ff_text(c->setting), ff_text(values[i])};
-    call_request(e, &call, OP_check_setting, &args[i]);
+    is_stored = is_stored && prefetch_makes_redundant(e, OP_check_setting, &args[i]);
   }
+  if (is_stored) return FF_OK;
+  arena_init(&call.arena);
+  call_reserve(&call, ARRAY_LEN(partition_counts));
+  for (size_t i = 0; i < ARRAY_LEN(partition_counts); i++)
+    call_request(e, &call, OP_check_setting, &args[i]);
   enum ff_rc rc = internal_run(e, &call, error);
   size_t checked = rc == FF_OK ? ARRAY_LEN(partition_counts) : 0;
   for (size_t i = 0; i < checked; i++) { /* an error has room for one, the log for the others (B-5) */
@@ -209,44 +212,13 @@ static enum ff_rc check_deployment(struct engine *e, struct ff_error *error) {
  * opening of the writer sessions: a move that begins later finds them. */
 static enum ff_rc check_marks(struct engine *e, struct ff_error *error) {
   struct store_session *session;
+  if (prefetch_lacks_setting(e, mark_names[MARK_SOURCE]) &&
+      prefetch_lacks_setting(e, mark_names[MARK_TARGET]))
+    return FF_OK;
   TRY(reader_take(e, &session, error));
   enum ff_rc rc = mark_check(session, error);
   reader_give(e, session);
   return rc;
-}
-
-static void hinted(void *user, const struct store_hint *hint) {
-  struct engine *e = user;
-  struct executor *executor = executor_of(e);
-  bool submitted = hint->submitted || hint->was_deaf;
-  if (submitted && engine_scans(e, SCANNER_SUBMISSIONS)) scan_hint(e, store_now(e));
-  if (hint->was_deaf) lanes_doubt(e);
-  if (hint->was_deaf) executor->service.reconnected = true;
-  executor->service.hint_count++;
-  if (executor->owner) executor->owner->hinted(executor->shard, hint);
-  /* Only calls that wait care; everything due is found by its time. */
-  bool waiting = waiters_count(&executor->waiters) > 0;
-  if (!atomic_exchange(&executor->service.hinted, true) && waiting) service_wake(e);
-}
-
-static enum ff_rc hear_others(struct engine *e, struct ff_error *error) {
-  TRY(e->store->vtable->listen(e->store, hinted, e, error));
-  executor_of(e)->listening = true;
-  return FF_OK;
-}
-
-/* A manual engine has one slot: what it does must not depend on which is free. */
-static enum ff_rc slots_open(struct engine *e, struct ff_error *error) {
-  struct executor *executor = executor_of(e);
-  uint32_t wanted = e->options.manual ? 1 : e->store->traits.writers;
-  enum store_session_kind kind = e->store->traits.recalls ? STORE_RECALLER : STORE_WRITER;
-  for (uint32_t i = 0; i < wanted && i < SLOTS_MAX; i++) {
-    TRY(e->store->vtable->session_open(e->store, kind, &executor->slots.batches[i].writer, error));
-    executor->slots.count++;
-    e->is_writable = true;
-    executor->slots.free |= 1u << i;
-  }
-  return FF_OK;
 }
 
 static void warn(void *user, const char *text) { engine_log(user, FF_LOG_WARN, "%s", text); }
@@ -274,11 +246,33 @@ enum ff_rc engine_open_store(struct engine *e, struct ff_str url, struct ff_erro
   return FF_OK;
 }
 
+static void declare_boot_rows(struct declare *d, const void *args, const void *prep) {
+  const char *const names[] = {partition_counts[0].setting, partition_counts[1].setting,
+                               partition_counts[2].setting, mark_names[MARK_SOURCE],
+                               mark_names[MARK_TARGET],     SHARD_LAYOUT_SETTING,
+                               ROWS_CONVERTED_SETTING};
+  (void)args, (void)prep;
+  for (size_t i = 0; i < ARRAY_LEN(names); i++)
+    declare_get(d, RECORD_KIND_setting, &(struct setting){.name = ff_text(names[i])});
+  lanes_declare_seeds(d);
+}
+
+static enum ff_rc read_store_state(struct engine *e, bool reads_only, struct ff_error *error) {
+  if (e->is_remote && !executor_of(e)->owner)
+    TRY(prefetch_begin(e, &(struct op_code){.declare = declare_boot_rows}, error));
+  TRY(settle_partitions(e, reads_only, error));
+  return time_open(e, error);
+}
+
+/* The prefetch includes the marks, so a network store opens its writers first. */
 enum ff_rc engine_open_sessions(struct engine *e, struct ff_str url, struct ff_error *error) {
   bool reads_only = engine_url_says(url, "mode=ro");
-  TRY(settle_partitions(e, reads_only, error));
-  TRY(time_open(e, error));
-  if (!reads_only) TRY(slots_open(e, error));
+  if (!reads_only && e->is_remote) TRY(warm_up_open_writers(e, error));
+  struct batch *slot = warm_up_borrow_writer(e);
+  enum ff_rc rc = read_store_state(e, reads_only, error);
+  warm_up_return_writer(slot);
+  TRY(rc);
+  if (!reads_only && !e->is_remote) TRY(warm_up_open_writers(e, error));
   TRY(search_configure(e, url, error));
   TRY(check_marks(e, error));
   e->due->scanners_started = !reads_only && !e->options.open.no_scanners;
@@ -309,7 +303,8 @@ static void schedule_first_scans(struct engine *e) {
 }
 
 enum ff_rc engine_start(struct engine *e, struct ff_error *error) {
-  TRY(hear_others(e, error));
+  prefetch_end(e);
+  TRY(warm_up_start(e, error));
   if (!e->is_writable) return e->options.manual ? FF_OK : service_start(e, error);
   e->due->next_poll = store_now(e) + interval_shortest_ms(e, UINT32_MAX, POLL_MS);
   scan_retention_start(e);
@@ -330,6 +325,7 @@ void member_start_scanners(struct engine *member) {
 }
 
 static bool start_scanners(struct engine *e) {
+  warm_up_now(e);
   if (atomic_exchange(&e->due->scanners_started, true)) return false;
   member_start_scanners(e);
   return true;

@@ -18,8 +18,10 @@
 #include "engine/composite/tasks.h"
 #include "engine/doctor/doctor.h"
 #include "engine/engine.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/settings.h"
 #include "engine/executor/stats.h"
+#include "engine/executor/warm_up.h"
 #include "engine/migrate/migrate.h"
 #include "engine/migrate/raise.h"
 #include "engine/search/search.h"
@@ -103,6 +105,10 @@ static enum ff_rc boot_engine(struct engine *e, struct ff_str url, struct ff_err
   if (e->is_writable) TRY(shards_create_layout(e, error));
   TRY(engine_check_deployment(e, error));
   TRY(shards_read_layout(e, error));
+  if (config_is_home(&e->config)) {
+    prefetch_end(e);
+    TRY(warm_up_before_start(e, error));
+  }
   TRY(settings_open(e, error));
   return engine_seed(e, error);
 }

@@ -348,14 +348,31 @@ void hints_unlisten(struct hints *h, const void *user) {
   pthread_mutex_unlock(&registry_lock);
 }
 
-void hints_notify(struct hints *sender, const void *sender_user, const struct store_hint *hints,
-                  uint32_t count) {
-  pthread_mutex_lock(&registry_lock);
+/* Under the registry lock. */
+static void notify_own_process(const struct hints *sender, const void *sender_user,
+                               const struct store_hint *hints, uint32_t count) {
   for (struct hints *h = registry; h; h = h->next) {
     if (h != sender && strcmp(h->place, sender->place) != 0) continue;
     for (struct listener *l = h->listeners; l; l = l->next)
       for (uint32_t i = 0; l->user != sender_user && i < count; i++) l->fn(l->user, &hints[i]);
   }
+}
+
+bool hints_notify_on(struct hints *sender, const void *sender_user,
+                     bool (*publish)(void *connection, const char *channel, const char *payload),
+                     void *connection) {
+  char payload[24];
+  pthread_mutex_lock(&registry_lock);
+  notify_own_process(sender, sender_user, &(struct store_hint){0}, 1);
+  snprintf(payload, sizeof payload, "%016llx 0", (unsigned long long)process_token);
+  pthread_mutex_unlock(&registry_lock);
+  return publish(connection, sender->channel, payload);
+}
+
+void hints_notify(struct hints *sender, const void *sender_user, const struct store_hint *hints,
+                  uint32_t count) {
+  pthread_mutex_lock(&registry_lock);
+  notify_own_process(sender, sender_user, hints, count);
   start(sender);
   if (sender->started) {
     pthread_mutex_lock(&sender->lock);

@@ -47,5 +47,9 @@ void hints_unlisten(struct hints *, const void *user);
 void hints_doubt(struct hints *);
 void hints_notify(struct hints *, const void *sender_user, const struct store_hint *hints,
                   uint32_t count);
+/* Reports that something has changed, on the caller's thread and connection. False if `publish` fails. */
+bool hints_notify_on(struct hints *, const void *sender_user,
+                     bool (*publish)(void *connection, const char *channel, const char *payload),
+                     void *connection);
 
 #endif

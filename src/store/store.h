@@ -155,6 +155,10 @@ struct store_vtable {
   /* While set, a session loads and locks runs instead of using cached copies. NULL if the store takes no locks. */
   void (*set_contended)(struct store_session *, bool);
 
+  /* While set, a session of the kind STORE_RECALLER is a reader, which saves a connection. Outside a transaction. May
+   * be NULL. */
+  void (*set_reading)(struct store_session *, bool);
+
   /* See probe.h. NULL if a fetch is as cheap. */
   enum ff_rc (*probe)(struct store_session *, struct store_probe *, uint32_t count,
                       struct ff_error *);
@@ -229,6 +233,9 @@ struct store_vtable {
   void (*unlisten)(struct store *, void *user);
   void (*notify)(struct store *, const void *sender_user, const struct store_hint *hints,
                  uint32_t count);
+  /* Sends the hint that something has changed on the writer's own connection, and waits until it is sent. If it returns
+   * false, use notify. Outside a transaction. May be NULL. */
+  bool (*notify_on)(struct store_session *writer, const void *sender_user);
 };
 
 struct store {

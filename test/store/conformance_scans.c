@@ -7,6 +7,8 @@
  */
 #include "test/store/conformance.h"
 
+#include "record/key_hash.h"
+
 #include <stdlib.h>
 
 /* ---- the oracle ---- */
@@ -100,6 +102,23 @@ static void reverse(struct oracle *o) {
   }
 }
 
+/* A store may answer the scans of one index with one statement. `o` is in reverse order. */
+static void check_backward_scans_together(struct world *w, const struct oracle *o,
+                                          struct record_scan s) {
+  struct record_scan scans[] = {s, s, s};
+  int64_t now;
+  scans[0].limit = scans[1].limit = 1;
+  scans[2].limit = 3;
+  scans[0].backwards = scans[2].backwards = true;
+  assert_int_equal(store_fetch(w->reader, &w->arena, NULL, 0, scans, 3, &now, NULL), FF_OK);
+  assert_page(s.index, &scans[0], o, 0);
+  assert_page(s.index, &scans[2], o, 0);
+  assert_int_equal(scans[1].count, o->count > 0);
+  if (o->count)
+    assert_true(record_key_equal(index_infos[s.index].kind, scans[1].records[0],
+                                 o->entries[o->count - 1].record));
+}
+
 static void check_range(struct world *w, enum index_id index, const void *const *records,
                         uint32_t count, const void *from) {
   struct oracle o = expect(w, index, records, count, from);
@@ -109,6 +128,7 @@ static void check_range(struct world *w, enum index_id index, const void *const 
     check_keys(w, &o, (struct record_scan){.index = index, .from = from});
   reverse(&o);
   check_pages(w, &o, (struct record_scan){.index = index, .from = from, .backwards = true});
+  check_backward_scans_together(w, &o, (struct record_scan){.index = index, .from = from});
 }
 
 /* Is its range that of one before it? */

@@ -25,6 +25,7 @@
 #include "engine/executor/state.h"
 #include "engine/executor/stats.h"
 #include "engine/executor/lanes.h"
+#include "engine/executor/warm_up.h"
 
 #define SWEEP_AGAIN_MS 10 /* after a sweep that filled its batch, to keep up with new events */
 #define QUIET_MS 3        /* without commits, less up to 1 ms of rounding, before the store does housekeeping */
@@ -217,6 +218,7 @@ static const struct duty {
   bool (*run)(struct engine *, int64_t now); /* returns whether it made progress */
   unsigned when;
 } duties[] = {
+    {warm_up_left_ms, warm_up_run, REAL},
     {settings_left_ms, settings_follow, REAL},
     {lanes_left_ms, run_lanes, REAL},
     {local_workers_left_ms, local_workers_check, REAL},
@@ -238,8 +240,8 @@ static const struct duty {
 };
 
 static bool is_ours(const struct engine *e, const struct duty *d) {
-  return !(d->when & LOOKS && !e->due->scanners_started) &&
-         (d->when & BY_HAND || !e->options.manual);
+  if (d->when & LOOKS && (!e->due->scanners_started || engine_is_cold(e))) return false;
+  return d->when & BY_HAND || !e->options.manual;
 }
 
 bool duties_run(struct engine *e, int64_t now) {

@@ -10,6 +10,7 @@
 #include "engine/common/clock.h"
 #include "engine/common/log.h"
 #include "engine/executor/internal.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "store/calls.h"
@@ -60,7 +61,7 @@ static enum ff_rc find_latest_time(struct engine *e, struct arena *arena,
   struct read_time_args args = {sizeof args, true};
   struct store_session *reader;
   int64_t at;
-  enum ff_rc rc = read_step(e, OP_read_time, &args, found, arena, error);
+  enum ff_rc rc = prefetch_read(e, OP_read_time, &args, found, arena, error);
   args.latest = false;
   if (rc != FF_OK && error->code == FF_CODE_corruption)
     rc = read_step(e, OP_read_time, &args, found, arena, error);

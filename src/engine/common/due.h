@@ -17,6 +17,7 @@ struct due_times {
   int64_t intervals_ms[SCANNER_COUNT]; /* 0 if the scanner is disabled */
   uint32_t scanning;                   /* the set of enabled scanners */
   _Atomic bool scanners_started;       /* never reset */
+  _Atomic bool is_cold;                /* the scanners wait for the engine's warm-up (executor/warm_up.h) */
   /* In store time. INT64_MAX means that nothing is due. */
   _Atomic int64_t next_due, next_sweep, next_unblock, next_cancel, next_event, next_poll,
       next_stats;
@@ -36,6 +37,7 @@ struct due_times {
 static inline bool engine_scans(const struct engine *e, enum scanner_id scanner) {
   return e->due->scanning & SCANNER_BIT(scanner);
 }
+static inline bool engine_is_cold(const struct engine *e) { return e->due->is_cold; }
 /* Call this after a duty has become due earlier than before. */
 static inline void duties_wake(struct engine *e) {
   background_wake(e->is_remote ? e->due->remote_runner : e->due->local_runner);

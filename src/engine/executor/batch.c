@@ -15,6 +15,7 @@
 #include "engine/executor/state.h"
 #include "engine/executor/stats.h"
 #include "engine/executor/test_clock.h"
+#include "engine/executor/warm_up.h"
 #include "engine/unreadable.h"
 #include "op/claim/names.h"
 #include "op/create/create.h"
@@ -652,4 +653,5 @@ void batch_end(struct batch *b) {
     next = c->next;
     event_loop_deliver(e, c);
   }
+  if (engine_is_cold(e)) warm_up_after_batch(b);
 }

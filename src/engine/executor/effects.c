@@ -253,5 +253,5 @@ void effects_publish(struct engine *e, const struct effects *x) {
   else if (x->blocked) unblock_hint(e, store_now(e) + interval_ms(e, SCANNER_UNBLOCK));
   if (!x->wrote) return;
   if (!atomic_exchange(&e->due->housekeeping, true)) duties_wake(e);
-  store_notify(e->store, e, &hint, 1);
+  if (!x->notified) store_notify(e->store, e, &hint, 1);
 }

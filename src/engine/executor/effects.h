@@ -39,6 +39,7 @@ struct effects {
   int64_t next_schedule_at; /* the same for schedules, in clock time */
   int64_t next_event_at;    /* the same for published events and their listeners */
   bool wrote;
+  bool notified;   /* other engines already have the hint */
   bool left_work;  /* a cascade continues after the commit */
   bool registered; /* a worker was registered */
   bool blocked;    /* a run was blocked, for example for lack of a capable worker */

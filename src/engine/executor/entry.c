@@ -11,10 +11,20 @@
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "engine/executor/wait.h"
+#include "engine/executor/warm_up.h"
 
 #include <stdlib.h>
 
 /* ---- blocking calls ---- */
+
+/* A read that catches up may write. */
+static enum ff_rc run_read(struct engine *e, enum op_id op, const void *args, void *result,
+                           struct ff_error *error) {
+  struct batch *slot = executor_of(e)->composites[op].catch_up ? NULL : warm_up_borrow_writer(e);
+  enum ff_rc rc = read_call(e, op, args, result, error);
+  warm_up_return_writer(slot);
+  return rc;
+}
 
 static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, void *result,
                              struct ff_error *error) {
@@ -25,7 +35,7 @@ static enum ff_rc run_direct(struct engine *e, enum op_id op, const void *args, 
     while (row->ahead && row->ahead(e, args)) {
     }
     if (composite_runs_direct(row, args)) rc = audit_run_direct(e, op, args, result, error);
-    else rc = read_call(e, op, args, result, error);
+    else rc = run_read(e, op, args, result, error);
   } while (rc == FF_MISS && row->ahead);
   gate_leave(e);
   return rc;
@@ -63,6 +73,7 @@ static bool runs_direct(const struct engine *e, enum op_id op) {
 
 enum ff_rc executor_call(struct engine *e, enum op_id op, const void *args, void *result,
                          struct ff_error *error) {
+  if (engine_is_cold(e)) warm_up_for_call(e, op);
   TRY(gate_enter_stream(e, op, error));
   struct ff_memory *memory = NULL;
   void *moved = time_args(e, op, args, &memory);
@@ -185,6 +196,7 @@ static enum ff_rc submit_async(struct engine *e, struct call *c, struct ff_error
 
 enum ff_rc call_start_async(struct engine *e, struct call *c, struct ff_error *error) {
   enum op_id op = c->op;
+  if (engine_is_cold(e)) warm_up_for_call(e, op);
   enum ff_rc rc = gate_enter_stream(e, op, error);
   if (rc != FF_OK) {
     call_free_async(c);

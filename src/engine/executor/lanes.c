@@ -9,6 +9,7 @@
 
 #include "engine/common/clock.h"
 #include "engine/executor/internal.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/state.h"
 
 #include <stdlib.h>
@@ -145,7 +146,8 @@ static enum ff_rc seed_one(struct engine *e, struct call *call, struct ff_str la
   struct ff_register_lane_args *args = ARENA_NEW(&call->arena, struct ff_register_lane_args);
   *args = (struct ff_register_lane_args){
       .size = sizeof *args, .lane_id = lane, .registered_by = TEXT_LIT("FF_LANES")};
-  call_request(e, call, OP_register_lane, args);
+  if (prefetch_makes_redundant(e, OP_register_lane, args)) lane_learn(e, lane);
+  else call_request(e, call, OP_register_lane, args);
   return FF_OK;
 }
 
@@ -153,6 +155,23 @@ static struct ff_str trim(struct ff_str t) {
   while (t.len && (*t.ptr == ' ' || *t.ptr == '\t')) t = text_of(t.ptr + 1, t.len - 1);
   while (t.len && (t.ptr[t.len - 1] == ' ' || t.ptr[t.len - 1] == '\t')) t.len--;
   return t;
+}
+
+/* Returns the next item of a comma-separated list, which may be empty. */
+static struct ff_str next_seed(const char **list) {
+  size_t len = strcspn(*list, ",");
+  struct ff_str lane = trim(text_of(*list, len));
+  *list += len + ((*list)[len] == ',');
+  return lane;
+}
+
+void lanes_declare_seeds(struct declare *d) {
+  struct ff_error ignored;
+  for (const char *at = getenv("FF_LANES"); at && *at;) {
+    struct lane key = {.lane_id = next_seed(&at)};
+    if (key.lane_id.len && lane_check(key.lane_id, "FF_LANES", &ignored) == FF_OK)
+      declare_get(d, RECORD_KIND_lane, &key);
+  }
 }
 
 enum ff_rc lanes_seed(struct engine *e, struct ff_error *error) {
@@ -163,10 +182,8 @@ enum ff_rc lanes_seed(struct engine *e, struct ff_error *error) {
   arena_init(&call.arena);
   call.requests = ARENA_ARRAY(&call.arena, struct request, strlen(list) + 1);
   for (const char *at = list; *at && rc == FF_OK;) {
-    size_t len = strcspn(at, ",");
-    struct ff_str lane = trim(text_of(at, len));
+    struct ff_str lane = next_seed(&at);
     if (lane.len) rc = seed_one(e, &call, lane, error);
-    at += len + (at[len] == ',');
   }
   if (rc == FF_OK && call.request_count) rc = internal_run(e, &call, error);
   for (uint32_t i = 0; i < call.request_count && rc == FF_OK; i++)

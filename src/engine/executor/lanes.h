@@ -19,5 +19,7 @@ int64_t lanes_left_ms(const struct engine *, int64_t now);
 void lanes_assure(struct engine *);
 /* Registers the queues in FF_LANES (ID-10, RC-16; LN-2). */
 enum ff_rc lanes_seed(struct engine *, struct ff_error *) MUST_USE;
+/* Declares the rows that lanes_seed reads. */
+void lanes_declare_seeds(struct declare *);
 
 #endif

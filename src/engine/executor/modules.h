@@ -11,6 +11,8 @@
 
 #define ENGINE_MODULES(X) \
   X(lanes) \
+  X(prefetch) \
+  X(warm_up) \
   X(settings) \
   X(pending_stats) \
   X(local_workers) \

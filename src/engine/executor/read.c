@@ -37,10 +37,18 @@ static enum ff_rc open_reader(struct engine *e, struct store_session **out,
   return rc;
 }
 
+static _Thread_local struct store_session *bound_session;
+
+void reader_bind(struct store_session *session) { bound_session = session; }
+
 /* A server at its connection limit still serves the open sessions, so the caller waits for one. */
 enum ff_rc reader_take(struct engine *e, struct store_session **out, struct ff_error *error) {
   struct readers *r = &executor_of(e)->readers;
   enum ff_rc rc = FF_OK;
+  if (bound_session) {
+    *out = bound_session;
+    return FF_OK;
+  }
   pthread_mutex_lock(&r->lock);
   while (!r->idle && !may_open(e)) pthread_cond_wait(&r->free, &r->lock);
   bool reuses = r->idle > 0;
@@ -57,6 +65,7 @@ enum ff_rc reader_take(struct engine *e, struct store_session **out, struct ff_e
 
 void reader_give(struct engine *e, struct store_session *session) {
   struct executor *executor = executor_of(e);
+  if (session == bound_session) return;
   struct idle_reader idle = {session, e->is_remote ? engine_now(e) : 0};
   pthread_mutex_lock(&executor->readers.lock);
   executor->readers.sessions[executor->readers.idle++] = idle;

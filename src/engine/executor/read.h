@@ -21,6 +21,8 @@ enum ff_rc read_too_deep(struct ff_error *) MUST_USE;
 
 enum ff_rc reader_take(struct engine *, struct store_session **, struct ff_error *) MUST_USE;
 void reader_give(struct engine *, struct store_session *);
+/* Makes this thread's reads use that session instead of the pool. NULL ends that. */
+void reader_bind(struct store_session *);
 /* One store call on a session from the pool. */
 enum ff_rc reader_fetch(struct engine *, const struct read_loads *, struct arena *, int64_t *now,
                         struct ff_error *) MUST_USE;

@@ -117,7 +117,7 @@ static void run_with_known_run(struct engine *e, struct read *r) {
   run_loaded(e, r, r->known_run->last_mutation_at);
 }
 
-static bool find_row(const struct read_loads *rows, struct record_get *get) {
+bool read_find_row(const struct read_loads *rows, struct record_get *get) {
   for (const struct record_get *g = rows->gets; g < rows->gets + rows->get_count; g++) {
     if (g->kind != get->kind || !record_key_equal(g->kind, g->key, get->key)) continue;
     get->record = g->record;
@@ -144,7 +144,7 @@ void read_run_on_rows(struct engine *e, struct read *r, const struct read_loads 
   for (int round = 0; r->rc == FF_MISS && round < READ_ROUNDS_MAX; round++) {
     overlay_wants(r->overlay, &l->gets, &l->get_count, &l->scans, &l->scan_count);
     for (uint32_t i = 0; i < l->get_count; i++)
-      if (!find_row(rows, &l->gets[i])) return;
+      if (!read_find_row(rows, &l->gets[i])) return;
     for (uint32_t i = 0; i < l->scan_count; i++)
       if (!find_range(rows, &l->scans[i])) return;
     run_loaded(e, r, store_now(e));

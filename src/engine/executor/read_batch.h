@@ -43,6 +43,8 @@ struct read {
 };
 
 void read_batch_run(struct engine *, struct read *, uint32_t count, struct arena *);
+/* Sets get->record, and returns false if the key is not among the rows. */
+bool read_find_row(const struct read_loads *rows, struct record_get *get);
 /* Runs a read on these rows and complete ranges instead of the store. Its rc is FF_MISS if it needs others. */
 void read_run_on_rows(struct engine *, struct read *, const struct read_loads *, struct arena *);
 

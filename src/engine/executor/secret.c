@@ -9,6 +9,7 @@
 #include "base/hash/hmac.h"
 #include "engine/common/log.h"
 #include "engine/executor/internal.h"
+#include "engine/executor/prefetch.h"
 
 #include <stdlib.h>
 
@@ -50,6 +51,7 @@ static enum ff_rc install(struct engine *e, struct ff_bytes secret, bool configu
                           struct ff_error *error) {
   struct install_secret_args args = {sizeof args, secret, configured};
   struct call call = {.op = OP_prepare};
+  if (prefetch_makes_redundant(e, OP_install_secret, &args)) return FF_OK;
   arena_init(&call.arena);
   call.requests = &call.one;
   struct request *r = call_request(e, &call, OP_install_secret, &args);

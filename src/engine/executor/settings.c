@@ -6,7 +6,7 @@
 #include "engine/common/clock.h"
 #include "engine/common/log.h"
 #include "engine/executor/internal.h"
-#include "engine/executor/read.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/state.h"
 
 enum { FOLLOW_MS = SWEEP_MS + 5000 }; /* so that an engine that sweeps needs no other read */
@@ -86,7 +86,7 @@ static enum ff_rc read_saved(struct engine *home, struct ff_error *error) {
   struct arena arena;
   uint64_t number = ++s->reads;
   arena_init(&arena);
-  enum ff_rc rc = read_step(home, OP_read_settings, &args, &found, &arena, error);
+  enum ff_rc rc = prefetch_read(home, OP_read_settings, &args, &found, &arena, error);
   arena_fini(&arena);
   TRY(rc);
   pthread_mutex_lock(&s->lock);

@@ -29,8 +29,8 @@
 
 struct slots {
   struct batch batches[SLOTS_MAX];
-  uint32_t count;        /* 0: the store is read-only */
-  _Atomic uint32_t free; /* one bit for each slot */
+  _Atomic uint32_t count; /* 0: the store is read-only. It can grow (warm_up.h). */
+  _Atomic uint32_t free;  /* one bit for each slot */
   struct leader {
     struct engine *engine;
     pthread_t thread;

@@ -9,7 +9,7 @@
 #include "engine/common/thread.h"
 #include "engine/executor/internal.h"
 #include "engine/executor/owner.h"
-#include "engine/executor/read.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/state.h"
 #include "store/calls.h"
 #include "store/format.h"
@@ -45,7 +45,7 @@ static enum ff_rc read_window(struct engine *home, struct rollback_window *windo
   struct read_rollback_window_result result = {0};
   struct arena arena;
   arena_init(&arena);
-  enum ff_rc rc = read_step(home, OP_read_rollback_window, &args, &result, &arena, error);
+  enum ff_rc rc = prefetch_read(home, OP_read_rollback_window, &args, &result, &arena, error);
   arena_fini(&arena);
   *window = result.window;
   return rc;

@@ -6,6 +6,7 @@
 #include "engine/common/log.h"
 #include "engine/executor/internal.h"
 #include "engine/executor/owner.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "engine/migrate/raise.h"
@@ -104,13 +105,11 @@ static enum ff_rc (*const steps[])(struct engine *home, struct ff_error *) = {
 enum ff_rc migrate_is_pending(struct engine *home, bool *is_pending, struct ff_error *error) {
   struct record_get get = {.kind = RECORD_KIND_setting, .key = &rows_converted};
   struct arena arena;
-  int64_t now;
   *is_pending = false;
   if (!home->is_writable || home->config.backend == FF_backend_memory) return FF_OK;
   if (home->options.open.keep_schema && !home->store->traits.shared) return FF_OK;
   arena_init(&arena);
-  enum ff_rc rc =
-      reader_fetch(home, &(struct read_loads){.gets = &get, .get_count = 1}, &arena, &now, error);
+  enum ff_rc rc = prefetch_get(home, &get, &arena, error);
   *is_pending = !get.record || store_needs_migration(home->store) || home->options.open.upgrade;
   arena_fini(&arena);
   return rc;

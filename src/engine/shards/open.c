@@ -5,6 +5,7 @@
 
 #include "base/thread.h"
 #include "engine/boot.h"
+#include "engine/executor/prefetch.h"
 #include "engine/executor/read.h"
 #include "engine/executor/state.h"
 #include "engine/migrate/migrate.h"
@@ -19,6 +20,7 @@ enum { GRACE_TICK_MS = 10, GRACE_SILENCES = 2, GRACE_SLOWDOWN = 4 };
 enum ff_rc shards_create_layout(struct engine *e, struct ff_error *error) {
   uint32_t wanted = e->store->traits.wanted_shards;
   if (!wanted) return FF_OK;
+  prefetch_end(e);
   return shard_layout_create(executor_of(e)->slots.batches[0].writer, wanted,
                              e->config.flow_partitions, error);
 }
@@ -28,6 +30,8 @@ enum ff_rc shards_read_layout(struct engine *e, struct ff_error *error) {
   struct store_session *reader;
   uint32_t count;
   if (traits->backend != FF_backend_valkey && traits->backend != FF_backend_memory) return FF_OK;
+  if (prefetch_lacks_setting(e, SHARD_LAYOUT_SETTING))
+    return shard_layout_check(e->store, 0, error);
   TRY(reader_take(e, &reader, error));
   enum ff_rc rc = shard_layout_read(reader, &count, error);
   reader_give(e, reader);

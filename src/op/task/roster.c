@@ -29,6 +29,11 @@ void roster_add(struct arena *arena, struct roster *roster, const struct worker 
   roster->items[roster->count++] = (struct roster_entry){.worker = w, .tasks = version->tasks};
 }
 
+void roster_declare(struct declare *d) {
+  struct worker from = roster_key((struct ff_str){0});
+  declare_scan(d, INDEX_worker_by_namespace, &from, false, WORKERS_EXPECTED);
+}
+
 static enum ff_rc load_workers(struct tx *tx, struct ff_str without, bool with_tasks,
                                struct roster *roster) {
   struct worker from = roster_key((struct ff_str){0});

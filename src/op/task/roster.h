@@ -23,6 +23,7 @@ struct roster {
 static inline struct worker roster_key(struct ff_str instance) {
   return (struct worker){.namespace_ = TEXT_LIT(""), .worker_instance_id = instance};
 }
+void roster_declare(struct declare *);
 /* Leaves out the worker named `without`, if that is present. There is room for one roster_add. */
 enum ff_rc roster_load(struct tx *, struct ff_str without, struct roster *) MUST_USE;
 /* The live workers without registered tasks instead, such as `ff work`. */

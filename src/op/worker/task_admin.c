@@ -22,6 +22,20 @@ static enum ff_rc list_prepare(const struct op_config *config, const void *args,
   return text_check(a->cursor, "cursor", NAME_MAX_BYTES, e);
 }
 
+static uint32_t page_size(const struct ff_list_tasks_args *a) {
+  if (!a->limit) return PAGE_DEFAULT;
+  return a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
+}
+
+static void list_declare(struct declare *d, const void *args, const void *prep) {
+  const struct ff_list_tasks_args *a = args;
+  struct registered_task from = {.name = a->cursor};
+  (void)prep;
+  roster_declare(d);
+  if (a->name.len) task_declare(d, a->name);
+  else declare_scan(d, INDEX_walk_registered_task, &from, a->cursor.len > 0, page_size(a) + 1);
+}
+
 static struct ff_task_deployments list_deployments(struct arena *arena, const struct roster *roster,
                                                    const struct registered_task *task) {
   struct ff_strs hashes = lines_split(arena, task->definitions);
@@ -93,7 +107,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
                            struct ff_error *e) {
   const struct ff_list_tasks_args *a = args;
   struct ff_list_tasks_result *r = result;
-  uint32_t limit = !a->limit ? PAGE_DEFAULT : a->limit < PAGE_MAX ? a->limit : PAGE_MAX;
+  uint32_t limit = page_size(a);
   const struct registered_task **page =
       ARENA_ARRAY(tx_arena(tx), const struct registered_task *, limit + 1);
   struct roster roster;
@@ -113,7 +127,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   return worst;
 }
 
-const struct op_code op_code_list_tasks = {0, list_prepare, NULL, list_run};
+const struct op_code op_code_list_tasks = {0, list_prepare, list_declare, list_run};
 
 /* ---- set_task_state ---- */
 

@@ -5,7 +5,7 @@
 
 #define DOING "check the schema"
 
-static const char list_keyless_tables[] =
+const char postgres_keyless_tables_sql[] =
     "SELECT c.relname FROM pg_class c JOIN pg_namespace n ON n.oid=c.relnamespace WHERE "
     "n.nspname=$1 AND c.relkind='r' AND NOT EXISTS(SELECT 1 FROM pg_index x WHERE "
     "x.indrelid=c.oid AND x.indisunique AND x.indisvalid) ORDER BY 1";
@@ -26,12 +26,21 @@ static void append_key_columns(const char *table, struct buffer *out) {
   }
 }
 
+bool postgres_table_needs_key(const char *table) {
+  struct buffer columns;
+  buffer_init(&columns);
+  append_key_columns(table, &columns);
+  bool needs_key = columns.len > 0;
+  buffer_fini(&columns);
+  return needs_key;
+}
+
 enum ff_rc postgres_check_keys(struct postgres_store *s, PGconn *conn, struct ff_error *e) {
   const char *params[] = {s->target.schema, NULL};
   PGresult *tables = NULL;
   struct buffer columns;
   enum ff_rc rc = FF_OK;
-  TRY(postgres_query(s, conn, list_keyless_tables, params, DOING, &tables, e));
+  TRY(postgres_query(s, conn, postgres_keyless_tables_sql, params, DOING, &tables, e));
   buffer_init(&columns);
   for (int row = 0; row < PQntuples(tables) && rc == FF_OK; row++) {
     const char *table = PQgetvalue(tables, row, 0);

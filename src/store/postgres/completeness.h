@@ -11,6 +11,10 @@
 
 #include "store/postgres/connection.h"
 
+/* Lists the tables of the schema $1 that have no primary key. Not all of them need one. */
+extern const char postgres_keyless_tables_sql[];
+bool postgres_table_needs_key(const char *table);
+
 /* Fails if a table lacks its primary key. */
 enum ff_rc postgres_check_keys(struct postgres_store *s, PGconn *conn, struct ff_error *e) MUST_USE;
 

@@ -11,6 +11,11 @@
 #define POSTGRES_NOW_MS "(extract(epoch FROM now())*1000)::int8"
 /* Neon turns fsync off, because a commit waits until its storage service has synced the WAL. */
 #define POSTGRES_IS_NEON "coalesce(current_setting('neon.timeline_id',true),'')<>''"
+/* Returns two rows if the schema $1 has our table meta, or one before format 4. */
+#define POSTGRES_META_COLUMNS                                                                    \
+  "SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid=c.relnamespace JOIN pg_attribute a ON " \
+  "a.attrelid=c.oid WHERE n.nspname=$1 AND c.relname='meta' AND "                                \
+  "a.attname IN ('fingerprint','oldest')"
 #define POSTGRES_TORN_PAGES "full_page_writes=off"
 
 /* ---- link.c ---- */
@@ -44,6 +49,10 @@ enum ff_rc postgres_check_result(struct postgres_store *s, PGconn *conn, PGresul
 enum ff_rc postgres_query(struct postgres_store *s, PGconn *conn, const char *sql,
                           const char *const *params, const char *doing, PGresult **out,
                           struct ff_error *e) MUST_USE;
+/* Sends several SELECT statements together. Sets the results of those that succeed, and returns the first error. If the
+ * connection is lost, there may be neither. */
+PGresult *postgres_query_all(struct postgres_store *s, PGconn *conn, const char *sql,
+                             PGresult **results, size_t count);
 
 /* ---- login.c, connect.c ---- */
 /* A connection on which nothing has been sent yet; *out is NULL on errors. `overrides` replaces parameters of the URL.
@@ -84,6 +93,8 @@ void postgres_check_lost_writes(struct postgres_session *c);
 void postgres_skip_lost_event_ids(struct postgres_session *c);
 /* Advances the sequence past the stored events. If it is too far behind, fails with the SQL that does so. */
 enum ff_rc postgres_skip_stored_event_ids(struct postgres_session *c, struct ff_error *e) MUST_USE;
+/* Appends a query that returns a row if that is necessary. */
+void postgres_sequence_is_behind_sql(const char *schema, struct buffer *out);
 
 /* ---- server.c ---- */
 /* Checks the server's version, encoding and durability, and fills in the traits. */
@@ -117,6 +128,8 @@ enum ff_rc postgres_programs(struct store *, void (*each)(void *user, const stru
                              void *user, struct ff_error *);
 
 /* ---- submit.c ---- */
+/* Returns a row if the schema $1 has an older revision of the SQL function `submit`. */
+extern const char postgres_outdated_submit_sql[];
 /* Replaces an older revision of the SQL function `submit`; true if it did. Outside a transaction. */
 bool postgres_submit_upgrade(struct postgres_store *s, PGconn *conn);
 
@@ -134,7 +147,16 @@ enum ff_rc postgres_schema_check(struct postgres_store *s, PGconn *conn,
 /* The same, from the format and fingerprint that a transaction has read, which are usually unchanged. */
 enum ff_rc postgres_schema_compare(struct postgres_store *s, PGconn *conn, int64_t format,
                                    uint64_t fingerprint, struct ff_error *e) MUST_USE;
+/* Reads the OIDs of the composite types of the accepted schema. The other two functions are its steps. */
 enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) MUST_USE;
+void postgres_types_sql(const struct postgres_store *s, struct buffer *out);
+enum ff_rc postgres_types_parse(struct postgres_session *c, const PGresult *rows,
+                                struct ff_error *e) MUST_USE;
+
+/* ---- session_checks.c ---- */
+/* Checks the schema and the marks on a session's new connection. A writer also announces its engine, loads the types
+ * and checks the event IDs. */
+enum ff_rc postgres_check_session(struct postgres_session *c, struct ff_error *e) MUST_USE;
 
 /* ---- migrate_ddl.c and migrate.c ---- */
 uint64_t postgres_schema_fingerprint(const char *schema);

@@ -99,15 +99,21 @@ static void *connect_hints(struct store *store, const char *channel) {
 }
 
 /* A notification is a commit of its own, and may be lost: it waits for no disk. */
+static const char notify_sql[] =
+    "SELECT pg_notify($1,$2),set_config('synchronous_commit','off',true)";
+
+static bool publish_once(void *conn, const char *channel, const char *payload) {
+  return succeeds(conn, notify_sql, (const char *[]){channel, payload, NULL});
+}
+
 static bool publish(void *connection, const char *channel, const char *payload) {
   struct listening *l = connection;
-  const char *sql = "SELECT pg_notify($1,$2),set_config('synchronous_commit','off',true)";
   const char *params[] = {channel, payload, NULL};
   PGconn *conn = l->conn;
   if (postgres_is_retired(l->store, conn)) return false;
-  if (postgres_link(conn)->pooled) return succeeds(conn, sql, params);
+  if (postgres_link(conn)->pooled) return publish_once(conn, channel, payload);
   if (!l->has_prepared)
-    l->has_prepared = completes(conn, PQsendPrepare(conn, "ff_notify", sql, 0, NULL));
+    l->has_prepared = completes(conn, PQsendPrepare(conn, "ff_notify", notify_sql, 0, NULL));
   return l->has_prepared &&
          completes(conn, PQsendQueryPrepared(conn, "ff_notify", 2, params, NULL, NULL, 0));
 }
@@ -190,6 +196,11 @@ enum ff_rc postgres_listen(struct store *store, store_hint_fn fn, void *user, st
 
 void postgres_unlisten(struct store *store, void *user) {
   hints_unlisten(postgres_store_of(store)->hints, user);
+}
+
+bool postgres_notify_on(struct store_session *writer, const void *sender_user) {
+  struct postgres_session *c = postgres_session_of(writer);
+  return c->conn && hints_notify_on(c->store->hints, sender_user, publish_once, c->conn);
 }
 
 void postgres_notify(struct store *store, const void *sender_user, const struct store_hint *hints,

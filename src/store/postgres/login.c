@@ -105,9 +105,10 @@ enum ff_rc postgres_log_in(struct postgres_store *s, const char *const *override
   "WHEN current_setting('fsync')='off' THEN 'fsync=off' "                                   \
   "WHEN current_setting('full_page_writes')='off' AND NOT " IS_AURORA                       \
   " THEN '" POSTGRES_TORN_PAGES "' END"
+#define HAS_META "(SELECT count(*)=2 FROM (" POSTGRES_META_COLUMNS ") t)"
 #define BACKEND                                                                                   \
   "SELECT pg_backend_pid()," POSTGRES_STARTED_US ",pg_is_in_recovery()," DATABASE "," CAN_USE_LZ4 \
-  "," UNSAFE_SETTING
+  "," UNSAFE_SETTING "," POSTGRES_IS_NEON "," HAS_META
 #define TIMELINE \
   "CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()),8) END"
 #define SYSTEM "(SELECT system_identifier FROM pg_control_system())"
@@ -121,7 +122,7 @@ enum ff_rc postgres_identify(struct postgres_store *s, PGconn *conn, int64_t tim
   PGresult *r = NULL;
   for (size_t i = 0; i < ARRAY_LEN(queries); i++) {
     PQclear(r);
-    r = postgres_exec(conn, queries[i], NULL, timeout_ms);
+    r = postgres_exec(conn, queries[i], (const char *[]){s->target.schema, NULL}, timeout_ms);
     bool was_cancelled = postgres_state_is(r, "57");
     if (PQntuples(r) || was_cancelled || PQstatus(conn) != CONNECTION_OK) break;
   }
@@ -132,8 +133,10 @@ enum ff_rc postgres_identify(struct postgres_store *s, PGconn *conn, int64_t tim
   link->database = (Oid)strtoul(PQgetvalue(r, 0, 3), NULL, 10);
   link->can_use_lz4 = *PQgetvalue(r, 0, 4) == 't';
   snprintf(link->unsafe_setting, sizeof link->unsafe_setting, "%s", PQgetvalue(r, 0, 5));
-  link->timeline = (uint32_t)strtoul(PQgetvalue(r, 0, 6), NULL, 16);
-  link->system = strtoll(PQgetvalue(r, 0, 7), NULL, 10);
+  link->is_neon = *PQgetvalue(r, 0, 6) == 't';
+  link->has_meta = *PQgetvalue(r, 0, 7) == 't';
+  link->timeline = (uint32_t)strtoul(PQgetvalue(r, 0, 8), NULL, 16);
+  link->system = strtoll(PQgetvalue(r, 0, 9), NULL, 10);
   PQclear(r);
   return FF_OK;
 }

@@ -35,9 +35,8 @@ void postgres_skip_lost_event_ids(struct postgres_session *c) {
   buffer_fini(&sql);
 }
 
-/* Returns the highest stored ID if the sequence is behind it, and the number of IDs that it has skipped. The snapshot
- * is older than the sequence's value, so concurrent writers can't cause a gap. */
-static void skip_stored_sql(const char *schema, struct buffer *sql) {
+/* The snapshot is older than the sequence's value, so concurrent writers can't cause a gap. */
+static void append_ids(const char *schema, struct buffer *sql) {
   buffer_append_c(sql, "WITH ids AS MATERIALIZED (SELECT coalesce(pg_sequence_last_value(");
   postgres_event_sequence(schema, sql);
   buffer_append_c(sql, "),0) drawn,greatest(trimmed,(SELECT max(event_id) FROM ");
@@ -48,7 +47,18 @@ static void skip_stored_sql(const char *schema, struct buffer *sql) {
   }
   buffer_append_c(sql, ")) highest FROM ");
   postgres_table(sql, schema, "event_mark", "");
-  buffer_append_c(sql, " LIMIT 1) SELECT highest,(SELECT count(nextval(");
+  buffer_append_c(sql, " LIMIT 1) ");
+}
+
+void postgres_sequence_is_behind_sql(const char *schema, struct buffer *sql) {
+  append_ids(schema, sql);
+  buffer_append_c(sql, "SELECT FROM ids WHERE highest>drawn");
+}
+
+/* Returns the highest stored ID if the sequence is behind it, and the number of IDs that it has skipped. */
+static void skip_stored_sql(const char *schema, struct buffer *sql) {
+  append_ids(schema, sql);
+  buffer_append_c(sql, "SELECT highest,(SELECT count(nextval(");
   postgres_event_sequence(schema, sql);
   buffer_printf(sql,
                 ")) FROM generate_series(drawn+1,highest) WHERE highest-drawn<=%d) "

@@ -7,6 +7,7 @@
  * against engines.
  */
 #include "store/own_objects.h"
+#include "store/postgres/current_schema.h"
 #include "store/postgres/migrate_ddl.h"
 #include "store/postgres/migrate_indexes.h"
 #include "store/postgres/preserve.h"
@@ -295,12 +296,8 @@ static void identify_rows(struct postgres_store *s, PGconn *conn) {
   struct buffer sql;
   PGresult *r;
   struct ff_error ignored;
-  if (postgres_schema_query(
-          s, conn,
-          "SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid=c.relnamespace WHERE "
-          "n.nspname=$1 AND c.relname='meta' AND c.relreplident='d' AND "
-          "pg_has_role(c.relowner,'USAGE')",
-          s->target.schema, &r, &ignored))
+  if (postgres_schema_query(s, conn, postgres_no_replica_identity_sql, s->target.schema, &r,
+                            &ignored))
     return;
   bool lacks = PQntuples(r) == 1;
   PQclear(r);
@@ -354,7 +351,10 @@ static enum ff_rc migrate_fully(struct postgres_store *s, PGconn *conn, int rais
 
 enum ff_rc postgres_schema_migrate(struct postgres_store *s, PGconn *conn, bool *applied,
                                    struct ff_error *e) {
+  bool is_current;
   *applied = false;
+  TRY(postgres_accept_if_current(s, conn, &is_current, e));
+  if (is_current) return FF_OK;
   if (s->target.read_only) return postgres_schema_check(s, conn, e);
   TRY(migrate_fully(s, conn, 0, applied, e));
   identify_rows(s, conn);

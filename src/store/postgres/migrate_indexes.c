@@ -11,7 +11,7 @@
 
 enum index_state { MISSING, VALID, BUILDING, ABANDONED };
 
-static const char list_indexes[] =
+const char postgres_indexes_sql[] =
     "SELECT c.relname,x.indisvalid,EXISTS(SELECT 1 FROM pg_stat_progress_create_index p WHERE "
     "p.index_relid=c.oid AND p.datname=current_database()) FROM pg_index x JOIN pg_class c ON "
     "c.oid=x.indexrelid JOIN pg_namespace n ON n.oid=c.relnamespace WHERE n.nspname=$1";
@@ -120,6 +120,14 @@ static bool is_any_being_built(const PGresult *indexes) {
   return false;
 }
 
+const char *postgres_first_missing_index(const PGresult *indexes, int64_t raised_format) {
+  for (unsigned index = 0; index < POSTGRES_INDEXES; index++) {
+    bool is_awaited = index < INDEX_COUNT && index_complete_at(index) > raised_format;
+    if (!is_awaited && needs_build(indexes, index)) return name_of(index);
+  }
+  return NULL;
+}
+
 enum ff_rc postgres_find_missing_index(struct postgres_store *s, PGconn *conn,
                                        int64_t raised_format, const char **name,
                                        struct ff_error *e) {
@@ -127,11 +135,8 @@ enum ff_rc postgres_find_missing_index(struct postgres_store *s, PGconn *conn,
   PGresult *indexes;
   *name = NULL;
   if (raised_format < RECORD_OLDEST || raised_format > RECORD_FORMAT) return FF_OK;
-  TRY(postgres_query(s, conn, list_indexes, params, "list the indexes", &indexes, e));
-  for (unsigned index = 0; index < POSTGRES_INDEXES && !*name; index++) {
-    bool is_awaited = index < INDEX_COUNT && index_complete_at(index) > raised_format;
-    if (!is_awaited && needs_build(indexes, index)) *name = name_of(index);
-  }
+  TRY(postgres_query(s, conn, postgres_indexes_sql, params, "list the indexes", &indexes, e));
+  *name = postgres_first_missing_index(indexes, raised_format);
   if (*name && is_any_being_built(indexes)) *name = NULL;
   PQclear(indexes);
   return FF_OK;
@@ -142,7 +147,7 @@ static enum ff_rc list_after_other_builds(struct postgres_store *s, PGconn *conn
                                           PGresult **indexes, struct ff_error *e) {
   const char *params[] = {s->target.schema, NULL};
   for (bool has_warned = false;; has_warned = true) {
-    TRY(postgres_query(s, conn, list_indexes, params, "list the indexes", indexes, e));
+    TRY(postgres_query(s, conn, postgres_indexes_sql, params, "list the indexes", indexes, e));
     if (!is_any_being_built(*indexes)) return FF_OK;
     PQclear(*indexes);
     if (!has_warned && s->warn)
@@ -193,7 +198,7 @@ enum ff_rc postgres_drop_retired_indexes(struct postgres_store *s, PGconn *conn,
                                          struct ff_error *e) {
   const char *params[] = {s->target.schema, NULL};
   PGresult *indexes;
-  TRY(postgres_query(s, conn, list_indexes, params, "list the indexes", &indexes, e));
+  TRY(postgres_query(s, conn, postgres_indexes_sql, params, "list the indexes", &indexes, e));
   /* execution_line has taken its place (index_key.h). */
   enum ff_rc rc = drop_if_present(s, indexes, name_of(INDEX_execution_ready), applied, e);
   for (size_t i = 0; i < ARRAY_LEN(store_retired_indexes) && !rc; i++)

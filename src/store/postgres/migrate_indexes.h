@@ -32,6 +32,11 @@ enum ff_rc postgres_build_indexes(struct postgres_store *s, PGconn *conn, bool *
 enum ff_rc postgres_drop_retired_indexes(struct postgres_store *s, PGconn *conn, bool *applied,
                                          struct ff_error *e) MUST_USE;
 
+/* Lists the indexes of the schema $1: the name, whether it is valid, and whether it is being built. */
+extern const char postgres_indexes_sql[];
+/* Returns an index of the raised format that is missing or invalid in those rows, or NULL. */
+const char *postgres_first_missing_index(const PGresult *indexes, int64_t raised_format);
+
 /* Sets *name to an index of the raised format that is missing or invalid, or else to NULL. Finds none
  * during a build. */
 enum ff_rc postgres_find_missing_index(struct postgres_store *s, PGconn *conn,

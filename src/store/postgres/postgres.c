@@ -101,6 +101,14 @@ static void set_contended(struct store_session *session, bool is_contended) {
   postgres_session_of(session)->is_contended = is_contended;
 }
 
+/* A connection that was opened meanwhile has had only a reader's checks. */
+static void set_reading(struct store_session *session, bool is_reading) {
+  struct postgres_session *c = postgres_session_of(session);
+  INVARIANT(c->writer == is_reading && c->recalls == is_reading && !c->in_transaction);
+  c->writer = c->recalls = !is_reading;
+  if (c->writer && !(c->conn && postgres_link(c->conn)->is_writer)) postgres_session_drop(c);
+}
+
 static const struct store_vtable vtable = {
     .close = close_store,
     .migrate = migrate,
@@ -111,6 +119,7 @@ static const struct store_vtable vtable = {
     .find_line = postgres_find_line,
     .count_line = postgres_count_line,
     .set_contended = set_contended,
+    .set_reading = set_reading,
     .probe = postgres_probe,
     .apply = postgres_apply,
     .read_log = postgres_read_log,
@@ -126,6 +135,7 @@ static const struct store_vtable vtable = {
     .listen = postgres_listen,
     .unlisten = postgres_unlisten,
     .notify = postgres_notify,
+    .notify_on = postgres_notify_on,
 };
 
 static enum ff_rc open_store(struct ff_str url, const struct store_options *options,

@@ -34,6 +34,7 @@ enum ff_rc postgres_restore_log(struct store_session *, const struct event *cons
                                 uint32_t count, uint64_t end, struct ff_error *);
 enum ff_rc postgres_listen(struct store *, store_hint_fn, void *user, struct ff_error *);
 void postgres_unlisten(struct store *, void *user);
+bool postgres_notify_on(struct store_session *, const void *sender_user);
 void postgres_notify(struct store *, const void *sender_user, const struct store_hint *hints,
                      uint32_t count);
 extern const struct hints_link postgres_hints_link;

@@ -20,7 +20,9 @@ int postgres_poll(PGconn *conn, bool writing, int64_t timeout_ms) {
   return ready.revents == POLLOUT || PQconsumeInput(conn) ? 1 : -1;
 }
 
-PGresult *postgres_await_result(PGconn *conn, bool sent, int64_t timeout_ms) {
+/* Moves up to `count` successful results to `first`, and returns the last of the others. */
+static PGresult *await_results(PGconn *conn, bool sent, int64_t timeout_ms, PGresult **first,
+                               size_t count) {
   PGresult *last = NULL;
   for (int ready = sent; ready > 0;) {
     while (!PQisBusy(conn)) {
@@ -28,6 +30,10 @@ PGresult *postgres_await_result(PGconn *conn, bool sent, int64_t timeout_ms) {
       if (!next) return last;
       PQclear(last);
       last = next;
+      if (!count || PQresultStatus(next) != PGRES_TUPLES_OK) continue;
+      *first++ = next;
+      count--;
+      last = NULL;
     }
     ready = postgres_poll(conn, PQflush(conn) == 1, timeout_ms);
     if (ready) continue;
@@ -38,6 +44,16 @@ PGresult *postgres_await_result(PGconn *conn, bool sent, int64_t timeout_ms) {
   if (postgres_state_is(last, "")) return last; /* why the server closed the connection */
   PQclear(last);
   return NULL;
+}
+
+PGresult *postgres_await_result(PGconn *conn, bool sent, int64_t timeout_ms) {
+  return await_results(conn, sent, timeout_ms, NULL, 0);
+}
+
+PGresult *postgres_query_all(struct postgres_store *s, PGconn *conn, const char *sql,
+                             PGresult **results, size_t count) {
+  int64_t timeout_ms = s->target.statement_timeout_ms + POSTGRES_BRIEF_MS;
+  return await_results(conn, PQsendQuery(conn, sql), timeout_ms, results, count);
 }
 
 PGresult *postgres_exec(PGconn *conn, const char *sql, const char *const *params,

@@ -107,8 +107,13 @@ static void add_scan(struct postgres_ranges *r, uint32_t scan) {
 static bool is_plain(const struct postgres_ranges *r, const struct record_scan *s) {
   if (r->c->windows && can_scan_windows(r, s)) return false;
   if (s->listing || (is_claim(r, s) && s->index != INDEX_execution_ready)) return false;
-  return !s->after && !s->backwards && !s->keys_only && index_infos[s->index].prefix_count &&
-         !postgres_index_is_aside(s->index) && !s->subtrees && !s->reservation;
+  if (s->backwards ? s->may_skip_unfinished : postgres_index_is_aside(s->index)) return false;
+  return !s->after && !s->keys_only && index_infos[s->index].prefix_count && !s->subtrees &&
+         !s->reservation;
+}
+
+static bool is_alike(const struct record_scan *a, const struct record_scan *b) {
+  return a->index == b->index && a->backwards == b->backwards;
 }
 
 /* One statement for ranges of one index: an array for each part of their prefixes, and one of limits. */
@@ -131,6 +136,7 @@ static void add_many(struct postgres_ranges *r, const uint32_t *scans, uint32_t 
   }
   bool locks = is_claim(r, &r->scans[scans[0]]);
   unsigned bits = locks ? POSTGRES_SCAN_MANY_LOCKED : POSTGRES_SCAN_MANY;
+  if (r->scans[scans[0]].backwards) bits = POSTGRES_SCAN_MANY_BACKWARDS;
   c->held_unseen |= locks;
   unsigned statement = POSTGRES_ST_SCAN(postgres_index_in_use(index), bits);
   uint32_t entry = postgres_pipe_add(c, statement, params, info->prefix_count + 1);
@@ -149,7 +155,7 @@ void postgres_ranges_ask(struct postgres_ranges *r, uint32_t from, uint32_t to) 
     uint32_t count = 0;
     if (r->answers[i].entry != UINT32_MAX) continue;
     for (uint32_t k = i; k < to && is_plain(r, &r->scans[i]); k++)
-      if (r->scans[k].index == r->scans[i].index && is_plain(r, &r->scans[k])) alike[count++] = k;
+      if (is_alike(&r->scans[k], &r->scans[i]) && is_plain(r, &r->scans[k])) alike[count++] = k;
     const struct record_scan *s = &r->scans[i];
     if (count > 1) add_many(r, alike, count);
     else if (s->subtrees) r->answers[i].entry = postgres_subtrees_ask(r->c, s->subtrees, s->limit);

@@ -30,12 +30,7 @@ enum ff_rc postgres_schema_read(struct postgres_store *s, PGconn *conn, struct p
                                 struct ff_error *e) {
   PGresult *r;
   *out = (struct postgres_schema){{0, 0}, 0, 0};
-  enum ff_rc rc =
-      postgres_schema_query(s, conn,
-                            "SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid=c.relnamespace "
-                            "JOIN pg_attribute a ON a.attrelid=c.oid WHERE n.nspname=$1 AND "
-                            "c.relname='meta' AND a.attname IN ('fingerprint','oldest')",
-                            s->target.schema, &r, e);
+  enum ff_rc rc = postgres_schema_query(s, conn, POSTGRES_META_COLUMNS, s->target.schema, &r, e);
   if (rc) return rc;
   int columns = PQntuples(r); /* of a schema before format 4 one */
   PQclear(r);
@@ -129,26 +124,38 @@ bool postgres_parse_type_name(const char *name, unsigned *kind, unsigned *shape)
   return false;
 }
 
-enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) {
-  PGresult *r;
-  enum ff_rc rc =
-      postgres_schema_query(c->store, c->conn,
-                            "SELECT t.typname,t.oid FROM pg_type t JOIN pg_namespace n ON "
-                            "n.oid=t.typnamespace WHERE n.nspname=$1 AND t.typtype='c'",
-                            c->store->target.schema, &r, e);
-  if (rc) return rc;
+void postgres_types_sql(const struct postgres_store *s, struct buffer *out) {
+  buffer_printf(out,
+                "SELECT typname,oid FROM pg_type WHERE typtype='c' AND "
+                "typnamespace=(SELECT relnamespace FROM pg_class WHERE oid=%lld)",
+                (long long)atomic_load(&s->meta_oid));
+}
+
+enum ff_rc postgres_types_parse(struct postgres_session *c, const PGresult *r, struct ff_error *e) {
+  enum ff_rc rc = FF_OK;
   memset(c->types, 0, sizeof c->types);
   for (int i = 0; i < PQntuples(r); i++) {
     unsigned kind, shape;
     if (postgres_parse_type_name(PQgetvalue(r, i, 0), &kind, &shape))
       c->types[kind][shape] = (Oid)strtoul(PQgetvalue(r, i, 1), NULL, 10);
   }
-  PQclear(r);
   for (unsigned kind = 0; kind < RECORD_KIND_COUNT && !rc; kind++)
     if (!c->types[kind][POSTGRES_ROW])
       rc = error_set(e, FF_CODE_corruption,
                      "%s: the store is corrupt, because schema %s lacks the type %s_row; restore "
                      "it from a backup", c->store->target.shown, c->store->target.schema,
                      record_infos[kind].name);
+  return rc;
+}
+
+enum ff_rc postgres_types_load(struct postgres_session *c, struct ff_error *e) {
+  struct buffer sql;
+  PGresult *r = NULL;
+  buffer_init(&sql);
+  postgres_types_sql(c->store, &sql);
+  enum ff_rc rc = postgres_query(c->store, c->conn, sql.ptr, NULL, "read the schema", &r, e);
+  if (!rc) rc = postgres_types_parse(c, r, e);
+  PQclear(r);
+  buffer_fini(&sql);
   return rc;
 }

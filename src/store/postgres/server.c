@@ -28,8 +28,9 @@ static enum ff_rc demand_consent(struct postgres_store *s, const char *what, str
                    s->target.shown, what);
 }
 
-static enum ff_rc check_durability(struct postgres_store *s, const PGconn *conn, bool is_neon,
+static enum ff_rc check_durability(struct postgres_store *s, const PGconn *conn,
                                    struct ff_error *e) {
+  bool is_neon = postgres_link(conn)->is_neon;
   struct store_traits *t = &s->base.traits;
   const char *missing = find_unsafe_setting(s, conn);
   t->durable = !missing;
@@ -61,18 +62,12 @@ enum ff_rc postgres_check_server(struct postgres_store *s, PGconn *conn, struct 
                      s->target.shown, encoding ? encoding : "unknown");
   snprintf(s->base.traits.version, sizeof s->base.traits.version, "PostgreSQL %.40s",
            PQparameterStatus(conn, "server_version"));
-  PGresult *r;
-  enum ff_rc rc =
-      postgres_query(s, conn, "SELECT " POSTGRES_IS_NEON, NULL, "query the server's status", &r, e);
-  if (rc) return rc;
   if (postgres_link(conn)->standby && !s->target.read_only)
-    rc = error_set(e, FF_CODE_store_read_only,
-                   "%s: the server is a read-only replica; connect to the primary "
-                   "(target_session_attrs=read-write), or read with mode=ro",
-                   s->target.shown);
-  if (!rc) rc = check_durability(s, conn, *PQgetvalue(r, 0, 0) == 't', e);
-  PQclear(r);
-  return rc;
+    return error_set(e, FF_CODE_store_read_only,
+                     "%s: the server is a read-only replica; connect to the primary "
+                     "(target_session_attrs=read-write), or read with mode=ro",
+                     s->target.shown);
+  return check_durability(s, conn, e);
 }
 
 /* Scans read past every row that vacuum may not remove yet. The start of a transaction is hidden from other roles, and

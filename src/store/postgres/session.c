@@ -71,13 +71,7 @@ static enum ff_rc connect_session(struct postgres_session *c, struct ff_error *e
   if (!c->conn) rc = postgres_connect(c->store, &c->conn, e);
   if (!rc) rc = reject_standby(c, e);
   if (!rc && c->writer) rc = postgres_recheck_durability(c->store, c->conn, e);
-  if (!rc) rc = postgres_schema_check(c->store, c->conn, e);
-  if (!rc && c->writer) rc = postgres_enter(c->store, c->conn, e);
-  /* A move cannot see an engine that has no connection. It checks for engines after it has written its marks. */
-  if (!rc && !c->store->visitor && (c->writer || c->store->running))
-    rc = postgres_check_marks(c->store, c->conn, e);
-  if (!rc && c->writer) rc = postgres_types_load(c, e);
-  if (!rc && c->writer && !c->store->visitor) rc = postgres_skip_stored_event_ids(c, e);
+  if (!rc) rc = postgres_check_session(c, e);
   if (rc) {
     postgres_session_drop(c);
     return rc;

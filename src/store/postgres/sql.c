@@ -296,6 +296,11 @@ static void run_events_source(const char *schema, bool many, bool after, struct 
   buffer_append_char(out, ')');
 }
 
+static bool scans_many(unsigned bits) {
+  return bits == POSTGRES_SCAN_MANY || bits == POSTGRES_SCAN_MANY_LOCKED ||
+         bits == POSTGRES_SCAN_MANY_BACKWARDS;
+}
+
 /* Rows whose parts before `equal` are those of the parameters and whose parts [equal, end), if any,
  * lie behind them. The limit is the last parameter. */
 static void scan_arm(const char *schema, unsigned stored, unsigned equal, unsigned end,
@@ -303,8 +308,8 @@ static void scan_arm(const char *schema, unsigned stored, unsigned equal, unsign
   enum index_id index = postgres_declared_index(stored);
   const struct index_info *info = &index_infos[index];
   bool is_check = bits == POSTGRES_SCAN_PROVE_EMPTY;
-  bool many = is_check || bits == POSTGRES_SCAN_MANY || bits == POSTGRES_SCAN_MANY_LOCKED;
-  bool backwards = !many && bits & POSTGRES_SCAN_BACKWARDS;
+  bool many = is_check || scans_many(bits);
+  bool backwards = many ? bits == POSTGRES_SCAN_MANY_BACKWARDS : bits & POSTGRES_SCAN_BACKWARDS;
   bool locks = many ? bits == POSTGRES_SCAN_MANY_LOCKED : bits & POSTGRES_SCAN_LOCK;
   const char *glue = " WHERE ";
   char alias = postgres_index_is_aside(index) ? 's' : 't';
@@ -372,14 +377,14 @@ static void scan_many_sql(const char *schema, unsigned index, unsigned bits, str
   buffer_append_c(out, ") r ORDER BY k.ord");
   if (bits == POSTGRES_SCAN_MANY_LOCKED) return; /* the nested loop keeps each range in order */
   buffer_append_char(out, ',');
-  order_by(out, info, 'r', false);
+  order_by(out, info, 'r', bits == POSTGRES_SCAN_MANY_BACKWARDS);
 }
 
 /* Behind a record: the longest run of equal direction at the end of the order first, then the run
  * before it with one part less in common, and so on. */
 static void scan_sql(const char *schema, unsigned index, unsigned bits, struct buffer *out) {
   const struct index_info *info = &index_infos[postgres_declared_index(index)];
-  if (bits == POSTGRES_SCAN_MANY || bits == POSTGRES_SCAN_MANY_LOCKED) {
+  if (scans_many(bits)) {
     scan_many_sql(schema, index, bits, out);
     return;
   }

@@ -85,6 +85,7 @@ enum postgres_scan_statement { /* bits */
   POSTGRES_SCAN_PROVE_COUNT,   /* a check of the guard: ranges have these numbers of rows */
   POSTGRES_SCAN_UNTIL,         /* POSTGRES_SCAN_AFTER with a last time, which is the last parameter */
   POSTGRES_SCAN_FROM_FLOOR,    /* of submission_due; the floor is the last parameter */
+  POSTGRES_SCAN_MANY_BACKWARDS, /* POSTGRES_SCAN_MANY from the end of each range */
   /* Four values for record/finished_scan.h: add 1 for a scan after a record, and 2 for one that goes backwards. */
   POSTGRES_SCAN_FINISHED,
   POSTGRES_SCAN_STATEMENTS = POSTGRES_SCAN_FINISHED + 4

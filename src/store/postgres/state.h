@@ -75,6 +75,9 @@ struct postgres_link {
   bool pooled; /* each transaction may get another backend, which other clients use too */
   bool timed_out;
   bool standby;
+  bool is_neon;
+  bool has_meta;    /* the schema had the table meta of format 4 or later when it connected */
+  bool is_writer;   /* it has passed a writer's checks, and announces the engine (presence.c) */
   bool can_use_lz4; /* the server has it, and no compression method is configured */
   int64_t pid;        /* of the backend, unless it is pooled */
   char tag[32];       /* the application_name of its pooled transactions */

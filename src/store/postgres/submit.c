@@ -287,14 +287,14 @@ void postgres_submit_ddl(const char *schema, struct buffer *out) {
   buffer_fini(&checks);
 }
 
+const char postgres_outdated_submit_sql[] =
+    "SELECT 1 FROM pg_proc p JOIN pg_namespace n ON n.oid=p.pronamespace WHERE n.nspname=$1 AND "
+    "p.proname='submit' AND p.prosrc LIKE '%num_flow_partitions%' AND "
+    "coalesce(substring(p.prosrc FROM '-- revision ([0-9]+)')::int4,1)<" REVISION;
+
 static bool is_outdated(const struct postgres_store *s, PGconn *conn) {
   const char *params[] = {s->target.schema};
-  PGresult *r = PQexecParams(
-      conn,
-      "SELECT 1 FROM pg_proc p JOIN pg_namespace n ON n.oid=p.pronamespace WHERE n.nspname=$1 AND "
-      "p.proname='submit' AND p.prosrc LIKE '%num_flow_partitions%' AND "
-      "coalesce(substring(p.prosrc FROM '-- revision ([0-9]+)')::int4,1)<" REVISION,
-      1, NULL, params, NULL, NULL, 0);
+  PGresult *r = PQexecParams(conn, postgres_outdated_submit_sql, 1, NULL, params, NULL, NULL, 0);
   bool outdated = PQresultStatus(r) == PGRES_TUPLES_OK && PQntuples(r) > 0;
   PQclear(r);
   return outdated;
