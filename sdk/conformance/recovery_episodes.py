@@ -147,7 +147,7 @@ class Operator:
         self.counts[control] += 1
 
     def _is_withdrawn(self) -> bool:
-        """See "Dismissed runs" in doc/guides/errors-and-retries.md."""
+        """See "Reasons for a dismissal" in doc/reference/retries-and-warnings.md."""
         if "dismiss" in self._accepted:
             return True
         if "ask" in self._accepted and self._status != "cancelled":
