@@ -32,6 +32,7 @@ def await_tasks(
     deadline, interval = math.inf if timeout is None else time.monotonic() + timeout, interval or 0.5
     pending, pause_s = deque(task_ids), FIRST_PAUSE_S
     reported: dict[str, Fields] = {}
+    callback_at = min(time.monotonic() + interval, deadline)
     while True:
         began = time.monotonic()
         round_end = min(began + interval, deadline)
@@ -54,8 +55,9 @@ def await_tasks(
         pending += unfinished
         if not pending:
             return
-        if on_interval:
+        if on_interval and time.monotonic() >= callback_at:  # Celery's own callback reads every parent of the task
             on_interval()
+            callback_at = min(time.monotonic() + interval, deadline)
         if time.monotonic() >= deadline:
             raise exceptions.TimeoutError(f"Task {unfinished[0]} has not finished after {timeout:g} seconds.")
         time.sleep(time_until(min(began + pause_s, deadline)))  # a task may have no run to wait for yet
