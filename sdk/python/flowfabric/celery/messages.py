@@ -15,7 +15,7 @@ from kombu.compression import decompress
 
 from .._definition.start_window import Expiry, read_expiry
 from ..call import Options
-from .payloads import REPR_OPTIONS, conceal, hides_arguments, pack, unpack, unwrap, wrap
+from .payloads import REPR_OPTIONS, conceal, hides_arguments, may_hide_arguments, pack, unpack, unwrap, wrap
 from .store import ID_TAG, Fields, Store, make_call
 
 
@@ -68,8 +68,8 @@ def encode_input(message: Fields) -> Fields:
     if compression := headers.pop("compression", None):
         data = decompress(data, compression)
     body = wrap(message["content-type"], message["content-encoding"], data)
-    has_canvas = isinstance(body, list) and any(body[-1].values())
-    if hides_arguments(message["properties"]) or (has_canvas and hides_arguments(body[-1])):
+    is_hidden_in_canvas = isinstance(body, list) and may_hide_arguments(data) and hides_arguments(body[-1])
+    if is_hidden_in_canvas or hides_arguments(message["properties"]):
         body = conceal(message["content-type"], message["content-encoding"], data)
     fields = dict(zip(("args", "kwargs", "canvas"), body, strict=True)) if isinstance(body, list) else {"body": body}
     return fields | {"message": pack({"headers": headers, "properties": message["properties"]})}

@@ -1,7 +1,9 @@
 """Stores what Celery has serialized. JSON stays readable, and any other format is wrapped in base64."""
 
 import base64
+import contextlib
 import json
+import math
 from collections.abc import Collection
 from typing import Any
 
@@ -14,15 +16,28 @@ ENCODED = "$encoded"
 REPR_OPTIONS = ("argsrepr", "kwargsrepr")
 
 
+def parse_finite(text: str) -> float:
+    if not math.isfinite(number := float(text)):
+        raise ValueError(f"{text} is not a JSON number")
+    return number
+
+
+FINITE_DECODER = json.JSONDecoder(parse_float=parse_finite, parse_constant=parse_finite)
+
+
+def parse_strict_json(data: str | bytes) -> Any:
+    """Raises ValueError for NaN and lone surrogates, which Python allows but JSON does not."""
+    if isinstance(data, str) and data.isascii() and "\\ud" not in data and "\\uD" not in data:
+        return FINITE_DECODER.decode(data)
+    value = json.loads(data)
+    json.dumps(value, allow_nan=False, ensure_ascii=False).encode()
+    return value
+
+
 def wrap(content_type: str | None, encoding: str | None, data: str | bytes) -> Any:
     if content_type == JSON:
-        try:
-            value = json.loads(data)
-            json.dumps(value, allow_nan=False, ensure_ascii=False).encode()
-        except ValueError:
-            pass  # Python allows NaN and lone surrogates, but JSON does not
-        else:
-            return value
+        with contextlib.suppress(ValueError):
+            return parse_strict_json(data)
     return conceal(content_type, encoding, data)
 
 
@@ -42,6 +57,11 @@ def hides_arguments(value: Any) -> bool:
     if isinstance(value, dict):
         return any(value.get(name) is not None for name in REPR_OPTIONS) or any(map(hides_arguments, value.values()))
     return isinstance(value, list | tuple) and any(map(hides_arguments, value))
+
+
+def may_hide_arguments(data: str | bytes) -> bool:
+    """Searching the JSON text is much faster than walking through a long chain. `kwargsrepr` matches too."""
+    return "argsrepr" in data if isinstance(data, str) else b"argsrepr" in data
 
 
 def accepted_types(app: Any) -> Collection[str]:

@@ -19,6 +19,7 @@ log = logging.getLogger("flowfabric")
 MAX_ROUNDS = 30  # before the run continues as new, because its number of steps is limited
 GATHER_ABOVE = 50  # with more members outstanding, the run sleeps between rounds instead of waking for each member
 GATHER_S = 0.25
+BURST_GATHER_S = 0.05  # near the end of a large chord, because each round replays all earlier members
 
 
 class ChordCollector:
@@ -37,7 +38,8 @@ class ChordCollector:
         for number in range(MAX_ROUNDS):
             task = self._task.options(key=number)
             first = task.signal(MEMBER_SIGNAL, timeout=CHORD_LIFETIME_S)
-            for member in (first, *task.signals(MEMBER_SIGNAL)):
+            others = task.signals(MEMBER_SIGNAL)
+            for member in (first, *others):
                 if member["id"] not in members:
                     members[member["id"]] = member
                     finished += progress_of(member)
@@ -48,6 +50,8 @@ class ChordCollector:
                 return
             if size is None or size - finished > GATHER_ABOVE:
                 task.sleep("gather", GATHER_S)
+            elif others and size > GATHER_ABOVE:
+                task.sleep("gather", BURST_GATHER_S)
         self._task.continue_as_new(self._group_id, self._callback, members, size)
 
     def fail_unless_finished(self, reason: str) -> None:
