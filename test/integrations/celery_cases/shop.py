@@ -213,6 +213,18 @@ class DyingAfterSuccess(Task):
 app.task(name="shop.succeed_and_die", base=DyingAfterSuccess)(echo.run)
 
 
+def die_before_reporting_to_chord(self: Any, victim: str) -> str:
+    def die(*_: Any) -> None:
+        os.kill(0 if victim == "worker" else os.getpid(), signal.SIGKILL)  # each worker has its own process group
+
+    self.backend.on_chord_part_return = die
+    return victim
+
+
+app.task(name="shop.die_in_chord", bind=True)(die_before_reporting_to_chord)
+app.task(name="shop.die_in_chord_late", bind=True, acks_late=True)(die_before_reporting_to_chord)
+
+
 def work(name: str, seconds: float) -> str:
     ledger.add(f"{name}.began", os.environ["ROUND"])
     time.sleep(seconds)

@@ -1,4 +1,8 @@
-"""The members' half of a chord. Each signals its outcome to one run, which worker/chord_collector.py executes."""
+"""The members' half of a chord. Each signals its outcome to one run, which worker/chord_collector.py executes.
+
+A member stores its state, signals and finishes in three commits, because no worker command can signal another run. The
+state comes first, so that the callback can read it. After a crash, `complete_if_succeeded` sends the signal again.
+"""
 
 import hashlib
 import time

@@ -6,6 +6,7 @@ import time
 from typing import Any, NoReturn
 
 from celery import states
+from celery.app.task import Context
 from celery.exceptions import Reject, Retry, WorkerLostError
 
 from ..._telemetry.sentry_events import ignoring_in_sentry
@@ -105,9 +106,9 @@ class Execution:
 
     def handle_lost_worker(self) -> None:
         """An earlier invocation has started the task, which has no `acks_late`."""
+        self._request.update(decode_body(self._journal.current_input(), self._node.accept))
         if self.complete_if_succeeded():
             return
-        self._request.update(decode_body(self._journal.current_input(), self._node.accept))
         error = WorkerLostError("The worker was lost while it executed the task, which has no acks_late.")
         if self.may_retry_lost_task():
             reporting.retry_lost_task(self.task, self._request, error)
@@ -128,7 +129,10 @@ class Execution:
             value = store.client.keys.decrypt(exposed, f"value {STATE_VALUE}")
             if value and value["attempt"] >= self._journal.attempt_of_start():
                 result = expand(store, value["state"])
-            has_succeeded = result and unpack(result, self.task.backend.accept)["status"] == states.SUCCESS
+            meta = unpack(result, self.task.backend.accept) if result else {}
+            if has_succeeded := meta.get("status") == states.SUCCESS:
+                # Celery reports to a chord after it stores the result. The collector ignores a repeated report.
+                backend.on_chord_part_return(Context(self._request), states.SUCCESS, meta["result"])
         else:
             has_succeeded = False
             with contextlib.suppress(Exception):  # there may be no backend
