@@ -59,6 +59,8 @@ def test_inspecting_a_worker(shop: Deployment) -> None:
 def test_changing_a_worker(deploy: Deploy, system: str) -> None:
     shop = deploy(system)
     worker = shop.start_worker("-c", "1", "--without-mingle", app="shop_extensions")
+    if system == "celery":  # Redis drops a command if the worker has not subscribed yet
+        eventually(lambda: shop.app.control.ping([f"w0@{shop.queue}"], timeout=2))
     assert (ask(shop, "restock", count=7), ask(shop, "stock")) == ({"ok": 1}, [7])
     assert "KeyError" in ask(shop, "unknown")["error"]
 
