@@ -228,7 +228,7 @@ static enum ff_rc create_unique_run(struct tx *tx, const struct parsed_submissio
   TRY(insert_run(tx, &ordinary, &x, e));
   x->key_from_sql = 0;
   create_remember_key(tx, x, &prep.key, &previous, DEDUP_WINDOW_DEFAULT_MS);
-  TRY(submit_store_key_rule(&submit, x));
+  TRY(submit_store_key_rule(&submit, x, previous.expires_at));
   TRY(supersede_previous(tx, &previous, x));
   return cancel_on_catch_up(tx, x);
 }

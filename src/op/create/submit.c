@@ -95,14 +95,25 @@ static int64_t debounce_limit(const struct submit *s, const struct execution *x)
 }
 
 enum ff_rc submit_create(const struct submit *s, struct uuid id, struct execution **out) {
+  struct key_entry previous = {0};
+  if (s->prep->key.key.len) TRY(key_find(s->tx, &s->prep->key, &previous));
   TRY(submit_insert(s, id, out));
   struct execution *x = *out;
   x->tied_runs = submit_order_ties(&s->prep->order, x, s->prep->create.key_by_kind);
   if (!submit_has_key_options(s->args) || !s->prep->key.of_kind) return FF_OK;
-  return submit_store_key_rule(s, x);
+  return submit_store_key_rule(s, x, previous.expires_at);
 }
 
-enum ff_rc submit_store_key_rule(const struct submit *s, struct execution *x) {
+/* With unique_until, the expiry only schedules the record's removal. A key that is reused often keeps its expiry for a
+ * minute, so that its updates write no index. PostgreSQL checks a new index entry against every dead version. */
+static int64_t steady_expiry(int64_t wanted, int64_t previous) {
+  enum { SLACK_MS = 60000 };
+  if (previous < wanted - SLACK_MS || previous - SLACK_MS > wanted) return wanted;
+  return previous >= wanted ? previous : add_saturating(wanted, SLACK_MS);
+}
+
+enum ff_rc submit_store_key_rule(const struct submit *s, struct execution *x,
+                                 int64_t previous_expiry) {
   struct key_entry entry;
   x->key_mark = key_mark(s->prep->key.key);
   x->unique_until = s->prep->unique_until;
@@ -114,6 +125,7 @@ enum ff_rc submit_store_key_rule(const struct submit *s, struct execution *x) {
   if (s->args->unique_ms)
     key->unique_at = add_saturating(x->created_at, (int64_t)s->args->unique_ms);
   if (key->expires_at < key->unique_at) key->expires_at = key->unique_at;
+  if (key->unique_until) key->expires_at = steady_expiry(key->expires_at, previous_expiry);
   return FF_OK;
 }
 

@@ -84,8 +84,9 @@ enum ff_rc submit_find_holder(const struct submit *, struct exec_id *id) MUST_US
 /* An earlier event must cancel the holder first, or it would cancel this submission with it. */
 enum ff_rc submit_apply_earlier_cancellation(const struct submit *,
                                              struct exec_id *holder) MUST_USE;
-/* Stores the rule by which a new run releases the key that it has been given. */
-enum ff_rc submit_store_key_rule(const struct submit *, struct execution *) MUST_USE;
+/* Stores the rule by which a new run releases the key that it has been given. previous_expiry is 0 for a new key. */
+enum ff_rc submit_store_key_rule(const struct submit *, struct execution *,
+                                 int64_t previous_expiry) MUST_USE;
 /* submit_insert and submit_store_key_rule. */
 enum ff_rc submit_create(const struct submit *, struct uuid id, struct execution **) MUST_USE;
 

@@ -32,6 +32,8 @@ void postgres_key_lookup(const char *schema, enum record_kind kind, struct buffe
   buffer_append_c(out, " AS t WHERE ");
   append_key_condition(kind, needs_order, out);
   if (needs_order) buffer_printf(out, " ORDER BY t.\"%s\"", record_infos[kind].fields[0].name);
+  /* Equal entries are ordered by position in the table, so a reused key's live version usually comes last. */
+  if (needs_order && kind == RECORD_KIND_kind_key) buffer_append_c(out, " DESC");
   buffer_append_c(out, " LIMIT 1");
 }
 

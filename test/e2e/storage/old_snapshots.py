@@ -355,21 +355,27 @@ def timers_cost_the_same(deployment, worker):
     complete_ready_jobs(worker, 1)
 
 
-def cost_of_submissions_and_timers_is_flat(work):
+def reused_key_costs_the_same(deployment, worker):
+    def reuse_key():
+        worker.request("/v1/runs", {"task": "job", "key": "reused", "unique_until": "finished"})
+        complete_ready_jobs(worker, 1)
+
+    usual = buffers_of(deployment.postgres, reuse_key)
+    for _ in range(1000):
+        reuse_key()
+    assert_flat_cost(deployment.postgres, reuse_key, usual)
+
+
+def cost_of_other_jobs_is_flat(work):
     with contextlib.ExitStack() as stack:
         deployment = Deployment(stack, work, scans_submissions="second")
         with deployment.old_snapshot():
             worker = Worker(deployment.servers[0].port)
             timers_cost_the_same(deployment, worker)
             submissions_cost_the_same(deployment, worker)
+            reused_key_costs_the_same(deployment, worker)
         assert not deployment.missed_runs()
 
 
 if __name__ == "__main__":
-    run_cases(
-        [
-            claims_match_the_plain_query,
-            cost_is_flat_and_a_search_finds_missed_runs,
-            cost_of_submissions_and_timers_is_flat,
-        ]
-    )
+    run_cases([claims_match_the_plain_query, cost_is_flat_and_a_search_finds_missed_runs, cost_of_other_jobs_is_flat])
