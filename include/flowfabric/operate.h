@@ -143,7 +143,7 @@ struct ff_preview_retry_result {
   struct ff_str alternative_step, alternative_key; /* the first failed step, if from_step is a later one */
   struct ff_run_warnings warnings FF_OMIT_EMPTY;   /* up to 100, of the run and its descendants */
   struct ff_str retry_outcome; /* retry, reject, or in a bulk retry skip, for which `runs` is empty */
-  struct ff_str reason, message; /* of a skip or rejection; see doc/guides/errors-and-retries.md */
+  struct ff_str reason, message; /* of a skip or rejection; see doc/reference/retries-and-warnings.md */
   bool failed_steps FF_OMIT_EMPTY; /* that option probably suits the run better than from_step */
 };
 FF_OPERATION(preview_retry, .summary = "Reports which steps a retry would keep and repeat",
