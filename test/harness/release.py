@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Runs every check that a release must pass on the current commit. Run the command again to resume.
 
+A stage that passed on an earlier commit is kept if only docs, or tests that the stage doesn't run, have changed since.
 It exits with 0 if all stages passed, 1 if a stage failed in any attempt, and 75 if stages remain.
 """
 
@@ -19,6 +20,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from catalog import PRESET_OF_LABEL, list_tests
+from changes import changes_since
 from report import Test, print_failures, print_totals, read_stage
 from stage import ROOT, read_outcome, run_stage
 
@@ -26,17 +28,21 @@ STAGES_REMAIN = 75
 PARTS_OF_TIER = {"slow": 3, "full": 4, "soak": 4, "seeds": 2}  # so that a part takes under 20 minutes on two cores
 REQUIRED_TIERS = {"quick", "main", *PARTS_OF_TIER}
 MUTANT_PARTS = 3
+STAGES_OF_DOCS = {"check", "docs"}
+STAGES_WITHOUT_TESTS = {"demo", "counts", "dist"}
 TEST_REPOSITORY = "127.0.0.1/acme/flowfabric.git"  # where dist/install serves the Go module
 FAILED_IN_LOG = re.compile(r"Test +#\d+: (\S+) \.*\*\*\*(?:Failed|Timeout)")
 
 
-def plan_stages(state: Path) -> dict[str, str]:
+def plan_stages(dist_state: Path) -> dict[str, str]:
     """Returns the shell command of each stage, cheapest first."""
     stages = {name: f"./dev {name}" for name in ("check", "demo", "test", "tsan")}
+    commands = ["test-on dev -L ^main$", "test-tier slow", "test-tier full", "test-tier soak"]
+    stages["docs"] = " && ".join(f"./dev {command} -R ^docs/" for command in commands)
     for tier, parts in PARTS_OF_TIER.items():
         for part in range(1, parts + 1):
             # CTest runs every test if the selection is empty, so add a number that no test has.
-            stages[f"{tier}-{part}"] = f"./dev test-tier {tier} -E '^dist/install$' -I {part},,{parts},99999"
+            stages[f"{tier}-{part}"] = f"./dev test-tier {tier} -E '^dist/install$|^docs/' -I {part},,{parts},99999"
     numbers = sorted(patch.name.partition("-")[0] for patch in (ROOT / "test/mutants").glob("*.patch"))
     for part in range(MUTANT_PARTS):  # neighbors often share a test, which runs once without a bug
         share = numbers[len(numbers) * part // MUTANT_PARTS : len(numbers) * (part + 1) // MUTANT_PARTS]
@@ -45,7 +51,7 @@ def plan_stages(state: Path) -> dict[str, str]:
     other_linux = "x86_64" if platform.machine() == "aarch64" else "aarch64"
     for target in other_linux, "windows-x86_64", "macos-arm64", "macos-x86_64":
         stages[f"cross-{target}"] = f"tool/install-packages tools node package && tool/cross {target}"
-    files = shlex.quote(str(state / "dist-files"))  # build/dist may be from another commit when the run resumes
+    files = shlex.quote(str(dist_state / "dist-files"))  # build/dist may be from another commit when the run resumes
     stages["dist"] = f"rm -rf {files} && ./dev dist --repository {TEST_REPOSITORY} && mv build/dist {files}"
     stages["dist-install"] = f"FF_DIST={files} ./dev test-tier full -R '^dist/install$'"
     host = platform.freedesktop_os_release().get("VERSION_CODENAME")
@@ -83,6 +89,28 @@ def status_of(stage: Path) -> str:
     return "remains" if not attempt else "FAILED" if failures_of(attempt) else "passed"
 
 
+def still_holds(stage: Path) -> bool:
+    """Whether the result of a stage on an earlier commit also applies to the current one."""
+    attempt = last_finished(stage)
+    if not attempt or any(map(failures_of, attempts_of(stage))):
+        return False
+    changes = changes_since(stage.parent.name)
+    if changes.other or (changes.docs and stage.name in STAGES_OF_DOCS):
+        return False
+    if not changes.tests or stage.name in STAGES_WITHOUT_TESTS:
+        return True
+    ran = {test.name for test in read_stage(attempt)}  # none if the stage lints tests or runs them indirectly
+    return bool(ran) and not ran & changes.tests
+
+
+def find_stage(state: Path, name: str) -> Path:
+    """Returns the folder of the stage's latest results if they still hold, and otherwise that of the current commit."""
+    verified = {folder.name for folder in state.parent.iterdir()}
+    commits = [commit for commit in output_of("git", "rev-list", "HEAD").split() if commit in verified]
+    latest = next(filter(attempts_of, (state.parent / commit / name for commit in commits)), None)
+    return latest if latest and latest.parent != state and still_holds(latest) else state / name
+
+
 @contextlib.contextmanager
 def try_lock(folder: Path) -> Iterator[bool]:
     """Yields False if another process holds the folder's lock."""
@@ -110,19 +138,19 @@ def run_attempt(stage: Path, command: str) -> None:
     print(f"release: {stage.name} {status_of(stage)} after {outcome.wall_s / 60:.1f} minutes", flush=True)
 
 
-def run_stages(state: Path, stages: dict[str, str], deadline: float) -> None:
+def run_stages(folders: dict[str, Path], stages: dict[str, str], deadline: float) -> None:
     # Failed stages come last, so that they can't use up every run that has a time limit.
-    due = [(name, status) for status in ("remains", "FAILED") for name in stages if status_of(state / name) == status]
+    due = [(name, status) for status in ("remains", "FAILED") for name in stages if status_of(folders[name]) == status]
     for name, status in due:
         if time.monotonic() >= deadline:
             return
-        with try_lock(state / name) as is_locked:
-            if not is_locked or status_of(state / name) != status:
+        with try_lock(folders[name]) as is_locked:
+            if not is_locked or status_of(folders[name]) != status:
                 print(f"release: skipping {name}, because another checkout has taken it", flush=True)
-            elif name == "dist-install" and status_of(state / "dist") != "passed":
+            elif name == "dist-install" and status_of(folders["dist"]) != "passed":
                 print("release: skipping dist-install, because dist hasn't passed yet", flush=True)
             else:
-                run_attempt(state / name, stages[name])
+                run_attempt(folders[name], stages[name])
 
 
 def tests_without_result(results: list[Test]) -> list[Test]:
@@ -136,13 +164,14 @@ def tests_without_result(results: list[Test]) -> list[Test]:
 
 
 def print_times(stages: list[Path]) -> None:
-    print("\n CPU min  wall min  attempts  result   stage")
+    print("\n CPU min  wall min  attempts  result   commit    stage")
     total_cpu = total_wall = 0.0
     for stage in stages:
         outcome = read_outcome(attempt) if (attempt := last_finished(stage)) else None
         cpu, wall = (outcome.cpu_s / 60, outcome.wall_s / 60) if outcome else (0, 0)
         total_cpu, total_wall = total_cpu + cpu, total_wall + wall
-        print(f"{cpu:8.1f}{wall:10.1f}{len(attempts_of(stage)):10}  {status_of(stage):9}{stage.name}")
+        result = f"{status_of(stage):9}{stage.parent.name[:8]}  {stage.name}"
+        print(f"{cpu:8.1f}{wall:10.1f}{len(attempts_of(stage)):10}  {result}")
     print(f"{total_cpu:8.1f}{total_wall:10.1f}  total")
 
 
@@ -188,7 +217,8 @@ def main() -> int:
     for name in [name for name in os.environ if name.startswith("FF_")]:  # such as seeds and sizes
         del os.environ[name]
     os.environ.update(CI="true", FF_CLIPPY_TESTS="1")
-    stages = plan_stages(state)
+    stages = plan_stages(find_stage(state, "dist").parent)
+    folders = {name: find_stage(state, name) for name in stages}
     for name in options.stages:
         if name not in stages:
             parser.error(f"there is no stage '{name}'. The stages are {', '.join(stages)}.")
@@ -196,8 +226,8 @@ def main() -> int:
         with try_lock(ROOT / "build") as is_locked:
             if not is_locked:
                 sys.exit("release: this checkout is already being verified. To see the progress, pass --minutes 0.")
-            run_stages(state, {name: stages[name] for name in options.stages or stages}, deadline)
-    return summarize(state, [state / name for name in stages])
+            run_stages(folders, {name: stages[name] for name in options.stages or stages}, deadline)
+    return summarize(state, list(folders.values()))
 
 
 if __name__ == "__main__":

@@ -44,6 +44,13 @@ foreach(number RANGE 1 5)
 endforeach()
 step(package full optimized sanitized-in-soak)
 step(dist/install full optimized)
+step(docs/README main sanitized)
+step(docs/guide slow optimized)
+foreach(name refunds invoices)
+  add_test(${name} sh ${CMAKE_SOURCE_DIR}/test/${name}.sh)
+endforeach()
+set_tests_properties(refunds PROPERTIES LABELS "full;optimized")
+set_tests_properties(invoices PROPERTIES LABELS "seeds;optimized")
 step(model seeds optimized random)
 step(find_bugs search optimized)
 if(EXISTS $ENV{WORK}/forget)
@@ -61,6 +68,7 @@ class Project:
         files = {name: (SOURCE / name).read_text() for name in copied}
         files |= {"dev": DEV, "real-dev": (SOURCE / "dev").read_text(), "step": STEP, "CMakeLists.txt": PROJECT}
         files |= {"test/harness/run": RUN, "tool/install-packages": "#!/bin/sh\n", "tool/cross": DEV}
+        files |= {f"test/{name}.sh": f'exec "$WORK/project/step" {name}\n' for name in ("refunds", "invoices")}
         files["tool/toolchain-path"] = '#!/bin/sh\necho "$PATH"\n'
         for name, text in files.items():
             (self.root / name).parent.mkdir(exist_ok=True)
@@ -77,6 +85,13 @@ class Project:
         done = subprocess.run(["./dev", *arguments.split()], cwd=self.root, capture_output=True, text=True, check=False)
         assert done.returncode == status, done.stdout + done.stderr
         return done.stderr + done.stdout
+
+    def commit(self, path, line="# edited"):
+        with (self.root / path).open("a") as file:
+            print(line, file=file)
+        self.git("add .")
+        self.git("commit -m edit")
+        return self.git("rev-parse --short=8 HEAD").strip()
 
     def steps(self):
         return (self.work / "ledger").read_text().splitlines()
@@ -96,10 +111,10 @@ class Project:
 def a_killed_release_resumes(work):
     project = Project(work)
     project.kill_release_at("tsan")
-    assert project.dev("release --minutes 0", 75).endswith("2 passed, 0 failed, 0 skipped\n")
+    assert project.dev("release --minutes 0", 75).endswith("3 passed, 0 failed, 0 skipped\n")
     *_, verdict, totals = project.dev("release", 0).splitlines()
     assert f"{project.git('rev-parse HEAD').strip()} is clean" in verdict
-    assert totals == "11 passed, 0 failed, 0 skipped"
+    assert totals == "16 passed, 0 failed, 0 skipped"
     steps = project.steps()
     assert (steps[0], steps[-1]) == ("tsan", "fresh")
     assert sorted(step for step in steps if "slow" in step) == [f"slow{number}" for number in range(1, 6)]
@@ -128,6 +143,39 @@ def named_stages_run_first_and_count(work):
     assert project.steps() == ["bench", "demo"]
     assert "is clean" in project.dev("release", 0)
     assert not {"bench", "demo"} & set(project.steps())
+
+
+def unaffected_stages_are_kept(work):
+    project = Project(work)
+    first = project.commit("test/shared.sh")
+    project.dev("release", 0)
+    second = project.commit("README.md")
+    summary = project.dev("release", 0)
+    assert project.steps() == ["check", "docs/README", "docs/guide"]
+    assert f"passed   {first}  counts" in summary
+    assert f"passed   {second}  docs" in summary
+
+    project.commit("test/refunds.sh")
+    project.dev("release", 0)
+    assert {"check", "refunds", "mutants", "fresh"} <= set(project.steps())
+    assert not {"demo", "unit", "slow1", "invoices", "bench", "dist", "docs/guide"} & set(project.steps())
+
+    project.commit("test/invoices.sh", "# This also starts refunds.sh.")
+    project.dev("release", 0)
+    assert {"refunds", "invoices"} & set(project.steps()) == {"invoices"}
+    project.commit("test/refunds.sh")
+    (work / "fail-invoices").touch()
+    project.dev("release", 1)
+    assert {"refunds", "invoices"} <= set(project.steps())
+
+    (work / "fail-invoices").unlink()
+    project.commit("README.md")
+    project.dev("release", 0)
+    assert project.steps() == ["check", "docs/README", "docs/guide", "invoices"]
+    for path in "test/shared.sh", "test/new.sh", "CMakeLists.txt":
+        project.commit(path)
+        assert project.dev("release --minutes 0", 75).endswith("0 passed, 0 failed, 0 skipped\n")
+        project.git("reset --hard HEAD~")
 
 
 def two_checkouts_share_the_stages(work):
@@ -163,7 +211,7 @@ def a_failure_is_never_forgotten(work):
     second = project.dev("release", 1)
     assert "fresh" not in project.steps()
     assert "is not clean; 0 of" in second
-    assert "\n11 passed" in second
+    assert "\n16 passed" in second
     for failure in "unit (attempt 1 of test)", "build (optimized)", "fuzzer (dev)", "store (dev)":
         assert f"FAILED: {failure}" in first
         assert f"FAILED: {failure}" in second
@@ -191,6 +239,7 @@ if __name__ == "__main__":
         [
             a_killed_release_resumes,
             named_stages_run_first_and_count,
+            unaffected_stages_are_kept,
             two_checkouts_share_the_stages,
             a_failure_is_never_forgotten,
             the_soak_continues_after_a_failure,
