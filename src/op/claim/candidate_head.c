@@ -54,8 +54,8 @@ enum ff_rc candidate_head_read(struct tx *tx, struct candidate_head *head,
   const void *record = NULL;
   TRY(tx_scan_next(&head->scan, &record));
   *out = record;
-  /* A run that resumes or is retried has lost its place among the others anyway. */
-  if (!*out || !(*out)->tied_runs || (*out)->total_attempt_count) return FF_OK;
+  /* A run that resumes or is retried has lost its place among the others anyway, unlike a released one. */
+  if (!*out || !(*out)->tied_runs || (*out)->step_count || (*out)->retry_count) return FF_OK;
   head->scan = start;
   TRY(sort_tied(tx, head, *out));
   *out = pop_tied(head);
