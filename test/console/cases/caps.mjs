@@ -290,7 +290,11 @@ test('the 1,001st queue, budget, quota and worker are on the next page', async (
   for (const [card, last] of Object.entries(lastRows)) {
     await ui.shows('Showing 200 of 1,000.', ui.card(card));
     await ui.click(ui.link('Next page', ui.card(card)));
-    await ui.row(last, ui.card(card)).waitFor();
+    await ui.card(card).getByText('Showing 200 of 1,000.').waitFor({ state: 'detached' });
+    const [row, more] = [ui.row(last, ui.card(card)), ui.button('Show more', ui.card(card))];
+    await row.or(more).first().waitFor();
+    if (!(await row.count())) await ui.click(more); // the other cases have left more than 200 queues
+    await row.waitFor();
   }
   await ui.visit('workers');
   await ui.press('Show more');

@@ -18,7 +18,11 @@ test('a running run can be paused and unpaused', async ({ ui, server }) => {
 });
 
 test('a bulk unpause reports the runs that a paused task still holds', async ({ ui, page, server }) => {
-  await server.work('held-twice', {}, complete());
+  await server.call('register_tasks', {
+    worker_instance_id: 'holder',
+    liveness_ttl_ms: 1000,
+    tasks: [{ name: 'held-twice' }],
+  });
   await server.request('tasks/held-twice/pause', {});
   await server.submit('held-twice', { key: 'still-held' });
   await ui.open('runs?task=held-twice&status=paused');

@@ -62,8 +62,8 @@ test('a queue whose worker has stopped shows as stalled', async ({ ui, server })
 });
 
 test('a rerun with edited input gets the limit of its new tenant', async ({ ui, server }) => {
-  await server.call('set_limit', { limit: 'shop:*', running: 1 });
-  await register(server, 'shops', { tasks: [{ name: 'bill-shop', limit_by: { shop: '/name' } }] });
+  await server.call('set_limit', { limit: 'kiosk:*', running: 1 });
+  await register(server, 'shops', { tasks: [{ name: 'bill-shop', limit_by: { kiosk: '/name' } }] });
   await server.submit('bill-shop', { key: 'shop-1', input: { name: 'north' } });
   await (
     await server.claim('bill-shop')
@@ -74,7 +74,7 @@ test('a rerun with edited input gets the limit of its new tenant', async ({ ui, 
   await ui.fill('Run key', 'shop-2');
   await ui.confirm('Start run');
   await ui.heading('shop-2');
-  assert.deepEqual((await server.run('shop-2')).limits, ['shop:south']);
+  assert.deepEqual((await server.run('shop-2')).limits, ['kiosk:south']);
 });
 test('a tenant with a hashed key is shown by its name', async ({ ui, server }) => {
   const tenant = 'Müller & Söhne GmbH';

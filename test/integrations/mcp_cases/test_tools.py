@@ -116,10 +116,10 @@ def test_results_omit_duplicates_and_searches_omit_stack_traces(agent: Agent, sh
     assert (failed_step["kind"], failed_step["status"], failed_step["attempts"]) == ("step", "failed", 1)
 
 
-def test_a_url_without_a_scheme_fails_at_startup(tmp_path: Path) -> None:
-    command = ["ff", "mcp", "--url", str(tmp_path / "shop.db")]
+def test_an_invalid_url_fails_at_startup() -> None:
+    command = ["ff", "mcp", "--url", "shop"]
     process = subprocess.run(command, input="", capture_output=True, text=True, timeout=WAIT_S, check=False)
-    assert process.returncode and not process.stdout and "did you mean sqlite:" in process.stderr
+    assert process.returncode and not process.stdout and "not a file name or a URL" in process.stderr
 
 
 def test_signal_and_cancel(agent: Agent, shop: Shop) -> None:
