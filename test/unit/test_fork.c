@@ -23,15 +23,7 @@
 #include <unistd.h>
 
 #define FILE_URL "sqlite:fork.db"
-enum { CHILDREN = 4, SUBMITS = 50, ALARM_S = 60 };
-
-/* AddressSanitizer's allocator can stay locked in the child of a threaded program, so a hang proves nothing there.
- * `./dev test-slow` also runs this test without it. */
-#ifdef __SANITIZE_ADDRESS__
-enum { HANGS = 77 };
-#else
-enum { HANGS = 8 };
-#endif
+enum { CHILDREN = 4, SUBMITS = 50, ALARM_S = 60, HANGS = 8 /* an exit status */ };
 
 static struct ff_error error;
 
@@ -75,7 +67,6 @@ static int status_of(pid_t child) {
 
 static void expect(int status, struct ff_engine *engine) {
   ff_close(engine);
-  if (status == 77) skip();
   assert_int_equal(status, 0);
 }
 
@@ -209,7 +200,6 @@ static void children_open_a_server_anew(void **state) {
   assert_int_equal(waiting(engine, "parent"), 1 + CHILDREN * SUBMITS);
   ff_close(engine);
   server_stop(&server);
-  if (worst == 77) skip();
   assert_int_equal(worst, 0);
 }
 
