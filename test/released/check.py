@@ -240,9 +240,10 @@ def compare_upgraded(was, url, env):
 
 def compare_after_first_write(was, url, env):
     """No older server is connected, so the first writer migrates the store, as far as the last release can follow."""
+    before = oldest_format(url)
     read_before_migration(url, env)
     ff("--url", url, "limit", "delete", "nothing", env=env)
-    expect_format(url, SHARED_FORMAT, "after a write")
+    expect_format(url, max(before, SHARED_FORMAT), "after a write")
     compare(was, url, env)
 
 

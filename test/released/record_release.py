@@ -27,7 +27,8 @@ from servers import isolate_home, program, until
 
 ROOT = check.HERE.parent.parent
 BUDGET, QUOTA = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
-EARLIER_RELEASES = {7: "fbc84f8a", 8: "de5a5557", 9: "7a71456e", 10: "a407178e"}  # by format
+FORMATS = re.findall(r"\(`(\w+)`\) \| \d+ \| (\d+) ", (ROOT / "doc/reference/stores.md").read_text())
+EARLIER_RELEASES = {int(store_format): commit for commit, store_format in FORMATS}
 FLOW = """steps:
   a: {run: echo 1}
   b: {needs: a, run: cat "$FF_RESULTS/a"}
@@ -186,12 +187,12 @@ def crashed(release, was):
 
 
 def on_server(name, open_store):
-    def record(release, was):
+    def record_part(release, was):
         with open_store(was) as store_url, check.ff_server(store_url, None) as (url, _):
             populate(url, was)
         save(release, name, was)
 
-    return record
+    return record_part
 
 
 def leave_runs_in_flight(release, was, store_url, env):
@@ -206,16 +207,16 @@ def leave_runs_in_flight(release, was, store_url, env):
 
 
 def in_flight(name, open_store):
-    def record(release, was):
+    def record_part(release, was):
         with open_store(was) as store_url:
             leave_runs_in_flight(release, was, store_url, dict(os.environ))
         save(release, f"in_flight_{name}", was)
 
-    return record
+    return record_part
 
 
 def unraised(store_format, name):
-    def record(release, was):
+    def record_part(release, was):
         with check.STORE_SERVERS[name](check.HERE / EARLIER_RELEASES[store_format], was.parent) as (url, _, env):
             leave_runs_in_flight(release, was, url, env)
             assert oldest_format(url) == store_format
@@ -223,7 +224,7 @@ def unraised(store_format, name):
                 subprocess.run([program("pg_dump"), "-f", str(was / "store.sql"), url], check=True)
         save(release, f"unraised_{store_format}_{name}", was, int(env["CLOCK_OFFSET"]))
 
-    return record
+    return record_part
 
 
 PARTS = {
@@ -249,11 +250,12 @@ UNRAISED_PARTS = {
 }
 
 
-def main():
-    release = check.HERE / sys.argv[1]
+def record(commit, parts):
+    """Returns whether there were problems."""
+    release = check.HERE / commit
     release.mkdir(exist_ok=True)
     os.environ["FF_DEV_MODE"] = "1"
-    for part in sys.argv[2:] or PARTS:
+    for part in parts:
         with tempfile.TemporaryDirectory() as folder:
             was = pathlib.Path(folder, "compat")
             was.mkdir()
@@ -265,4 +267,4 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(record(sys.argv[1], sys.argv[2:] or PARTS))
