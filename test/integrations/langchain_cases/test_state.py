@@ -1,8 +1,10 @@
 """Changes that a step makes in the worker's memory."""
 
 import asyncio
+from unittest import mock
 
 import pytest
+from flowfabric._agents import context_changes
 from flowfabric.langchain import FlowFabricMiddleware, as_step, durable
 from langchain.agents import create_agent
 from langchain.agents.middleware import wrap_model_call, wrap_tool_call
@@ -157,3 +159,12 @@ def test_concurrent_conversations_cannot_change_a_shared_context():
         await asyncio.gather(reply(agent, context=context), reply(agent, context=context))
 
     assert "its own context" in run_one_way("undisturbed", ask).error
+
+
+def test_the_check_of_a_long_conversation_inspects_each_class_once():
+    state = {"messages": [AIMessage(str(number)) for number in range(200)]}
+    with mock.patch.object(context_changes, "is_record", wraps=context_changes.is_record) as is_record:
+        snapshot = context_changes.Snapshot(state)
+        state["messages"][150].additional_kwargs["seen"] = True
+        assert snapshot.changed() == [{"seen": True}]
+    assert is_record.call_count < 20

@@ -11,11 +11,12 @@ it to other values than the step saw.
 import asyncio
 import functools
 import numbers
+import operator
 import weakref
 import zlib
 from collections import deque
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 from .. import AsyncTask, BadValue, annotate_failure
 from .conversations import Conversation, watching_conversations
@@ -29,25 +30,69 @@ MISSING = object()
 locks: weakref.WeakKeyDictionary[AsyncTask, dict[int, asyncio.Lock]] = weakref.WeakKeyDictionary()
 
 
-def members_of(holder: Any) -> dict[Any, Any]:
-    if isinstance(holder, dict):
-        return dict(holder)
-    if isinstance(holder, SEQUENCES):
-        return dict(enumerate(holder))
-    kind = type(holder)
+class Traits(NamedTuple):
+    """How a snapshot treats the instances of a class."""
+
+    is_scalar: bool
+    is_tracked: bool
+    is_mutable: bool
+    read_members: Callable[[Any], dict[Any, Any]]
+
+
+@functools.lru_cache(maxsize=1024)
+def traits_of(kind: type) -> Traits:
+    """A long conversation has thousands of objects but few classes, and every step inspects all of its objects."""
+    if issubclass(kind, dict):
+        return Traits(False, True, True, dict)
+    if issubclass(kind, SEQUENCES):
+        return Traits(False, True, not issubclass(kind, tuple), read_items)
+    is_frozen = getattr(getattr(kind, "__dataclass_params__", None), "frozen", False)
     is_client = not is_record(kind) and (hasattr(kind, "close") or hasattr(kind, "aclose"))  # as the whole context
-    return {name: value for name, value in fields_of(holder).items() if not (is_client and name.startswith("_"))}
+    return Traits(
+        is_scalar=issubclass(kind, str | int | float),
+        is_tracked=is_record(kind),
+        is_mutable=kind.__module__ != "builtins" and not (is_frozen or is_frozen_model(kind)),
+        read_members=read_public_fields if is_client else fields_of,
+    )
+
+
+def is_frozen_model(kind: type) -> bool:
+    config = getattr(kind, "model_config", None)
+    return isinstance(config, dict) and bool(config.get("frozen"))
+
+
+def read_items(sequence: Any) -> dict[Any, Any]:
+    return dict(enumerate(sequence))
+
+
+def read_public_fields(client: Any) -> dict[Any, Any]:
+    return {name: value for name, value in fields_of(client).items() if not name.startswith("_")}
+
+
+def traits_of_holder(holder: Any) -> Traits:
+    """The context itself can be a proxy for a collection."""
+    kind: type = type(holder)
+    traits = traits_of(kind)
+    return traits_of(holder.__class__) if not traits.is_tracked and isinstance(holder, (dict, *SEQUENCES)) else traits
+
+
+def members_of(holder: Any) -> dict[Any, Any]:
+    if type(holder) in (dict, list) and not holder:  # most fields of a message
+        return {}
+    return traits_of_holder(holder).read_members(holder)
 
 
 def is_mutable(holder: Any) -> bool:
-    if isinstance(holder, (dict, *SEQUENCES)):
-        return not isinstance(holder, tuple)
-    kind = type(holder)
-    is_frozen = getattr(getattr(kind, "__dataclass_params__", None), "frozen", False)
-    return kind.__module__ != "builtins" and not (is_frozen or getattr(kind, "model_config", {}).get("frozen"))
+    return traits_of_holder(holder).is_mutable
+
+
+def has_same_members(old: dict[Any, Any], new: dict[Any, Any]) -> bool:
+    return all(map(operator.is_, old.values(), new.values(), strict=False)) and list(old) == list(new)
 
 
 def difference(holder: Any, old: dict[Any, Any], new: dict[Any, Any]) -> dict[str, Any]:
+    if not (old or new) or has_same_members(old, new):
+        return {}
     changed = [key for key, value in new.items() if old.get(key, MISSING) is not value]
     removed = [key for key in old if key not in new]
     if not (changed or removed):
@@ -93,20 +138,25 @@ class Snapshot:
         self.paths: dict[int, list[Any]] = {id(context): []}
         self.mutable: list[tuple[Any, dict[Any, Any]]] = []
         self.untracked: list[object] = []
-        pending = deque([context])
+        paths = self.paths
+        pending = deque([(context, traits_of_holder(context))])
         while pending:
-            holder = pending.popleft()
-            members = members_of(holder)
-            if is_mutable(holder):
+            holder, traits = pending.popleft()
+            members = traits.read_members(holder)
+            if traits.is_mutable:
                 self.mutable.append((holder, members))
-            for key, member in () if isinstance(holder, set) else members.items():
-                kind = type(member)  # `isinstance` would load a lazy object
-                if member is not None and not issubclass(kind, str | int | float) and id(member) not in self.paths:
-                    self.paths[id(member)] = [*self.paths[id(holder)], key]
-                    if issubclass(kind, (dict, *SEQUENCES)) or is_record(kind):
-                        pending.append(member)
-                    else:
-                        self.untracked.append(member)
+            if not members or isinstance(holder, set):
+                continue
+            path = paths[id(holder)]
+            for key, member in members.items():
+                kind: type = type(member)  # `isinstance` would load a lazy object
+                if member is None or kind is str or id(member) in paths or (traits := traits_of(kind)).is_scalar:
+                    continue
+                paths[id(member)] = [*path, key]
+                if traits.is_tracked:
+                    pending.append((member, traits))
+                else:
+                    self.untracked.append(member)
 
     def changed(self) -> list[Any]:
         return [holder for holder, old in self.mutable if difference(holder, old, members_of(holder))]

@@ -76,10 +76,13 @@ def slots_of(kind: type) -> list[str]:
 
 def fields_of(record: Any) -> dict[str, Any]:
     kind: Any = type(record)
-    fields = {name: getattr(record, name) for name in slots_of(kind) if hasattr(record, name)}
-    if is_model(kind):
+    fields = {**getattr(record, "__dict__", {})}
+    for name in slots_of(kind):
+        if hasattr(record, name):
+            fields[name] = getattr(record, name)
+    if is_model(kind) and (record.model_extra or record.__pydantic_private__):
         fields |= (record.model_extra or {}) | (record.__pydantic_private__ or {})
-    return {**getattr(record, "__dict__", {}), **fields}
+    return fields
 
 
 def saved_fields(record: Any) -> dict[str, Any]:

@@ -44,7 +44,7 @@ async def call_checking_state(
 def has_changed(holder: Any, old: dict[Any, Any]) -> bool:
     """LangGraph assigns the IDs of messages in place."""
     new = members_of(holder)
-    if isinstance(holder, BaseMessage) and old["id"] is None:
+    if old.get("id", "") is None and isinstance(holder, BaseMessage):
         new["id"] = None
     return bool(difference(holder, old, new))
 
@@ -52,4 +52,5 @@ def has_changed(holder: Any, old: dict[Any, Any]) -> bool:
 def snapshot_message_parts() -> Snapshot:
     """A provider may adapt content blocks to its request in place. Roll that back when its call ends."""
     holders = Snapshot(step_state.get()).mutable
-    return Snapshot([list(fields.values()) for holder, fields in holders if isinstance(holder, BaseMessage)])
+    messages = (fields for holder, fields in holders if "content" in fields and isinstance(holder, BaseMessage))
+    return Snapshot([part for fields in messages for part in fields.values() if type(part) is not str])
