@@ -4,6 +4,7 @@
  * Many callers can wait on one busy run, so a commit wakes only the calls whose record it has
  * written. The run's own record wakes them when the run finishes.
  */
+#include "engine/executor/run_watch.h"
 #include "engine/executor/waiters.h"
 #include "op/stream/run_stream.h"
 
@@ -39,6 +40,8 @@ static void give_write(struct engine *e, struct exec_id run,
 }
 
 void watches_give_writes(struct engine *e, const struct record_changes *changes) {
+  for (struct call *c = watch_bucket(e, (struct exec_id){0})->first; c; c = c->next)
+    if (c->run_watch) run_watch_add_commit(c, changes);
   for (uint32_t i = 0; i < changes->write_count; i++) {
     const struct record_write *w = &changes->writes[i];
     const struct inbound_request *request = w->record;

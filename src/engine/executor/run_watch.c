@@ -6,6 +6,8 @@
  */
 #include "engine/executor/run_watch.h"
 #include "op/command/watch.h"
+#include "op/step/open_steps.h"
+#include "op/tx/vec.h"
 
 #include <stdlib.h>
 
@@ -74,4 +76,120 @@ bool run_watch_lists_idle(const struct call *call, struct uuid run, uint64_t lea
       return (uint64_t)(l->run - a->runs.items) < a->idle_runs;
   }
   return false;
+}
+
+/* ---- events from a commit ---- */
+
+static bool is_watched(const struct run_watch *w, struct uuid run) {
+  for (size_t at = home_of(w, run); w->entries[at].run; at = (at + 1) & w->mask)
+    if (uuid_equal(w->entries[at].id, run)) return true;
+  return false;
+}
+
+/* The value of a child's step is in the child's own row. */
+static bool is_source_of_events(const void *call, const struct record_write *write) {
+  const struct run_watch *w = ((const struct call *)call)->run_watch;
+  const struct execution *run = write->record;
+  const struct step *step = write->record;
+  if (write->record_kind == RECORD_KIND_step)
+    return step->saved && is_watched(w, step->execution_id);
+  if (write->record_kind != RECORD_KIND_execution) return false;
+  return run_watch_wakes(call, run) ||
+         (run->lifecycle_phase == FF_lifecycle_phase_terminal && is_watched(w, run->parent_id));
+}
+
+void run_watch_add_commit(struct call *call, const struct record_changes *changes) {
+  for (uint32_t i = 0; i < changes->write_count; i++) {
+    const struct record_write *w = &changes->writes[i];
+    if (w->record_kind != RECORD_KIND_execution || !run_watch_wakes(call, w->record)) continue;
+    watch_cache_add_commit(&call->watch_cache, changes, is_source_of_events, call);
+    return;
+  }
+}
+
+/* A read of only the watched runs that one commit has changed. */
+struct commit_read {
+  struct arena *arena;
+  struct record_changes commit;
+  VEC(struct watched_run) runs;
+  VEC(const struct watched_run *) originals; /* in the call's arguments */
+  VEC(struct record_get) gets;
+  VEC(struct record_scan) scans;
+};
+
+static const struct step *find_finished_step(const struct record_changes *commit,
+                                             const struct execution *x, uint64_t seq) {
+  for (uint32_t i = 0; i < commit->write_count; i++) {
+    const struct step *s = commit->writes[i].record;
+    if (commit->writes[i].record_kind == RECORD_KIND_step && s->saved == seq &&
+        s->generation == x->generation && uuid_equal(s->execution_id, x->id))
+      return s;
+  }
+  return NULL;
+}
+
+/* Each seq belongs to one step, so the range is known if the commit has a step for each. */
+static void add_finished_steps(struct commit_read *r, const struct execution *x, uint64_t after) {
+  if (x->last_wait_seq <= after || x->last_wait_seq - after > r->commit.write_count) return;
+  uint32_t count = (uint32_t)(x->last_wait_seq - after);
+  const void **steps = ARENA_ARRAY(r->arena, const void *, count);
+  for (uint32_t i = 0; i < count; i++) {
+    steps[i] = find_finished_step(&r->commit, x, after + 1 + i);
+    if (!steps[i]) return;
+  }
+  struct step from = steps_finished_start(x, after);
+  struct record_scan scan = {.index = INDEX_step_finished,
+                             .from = arena_copy(r->arena, &from, sizeof from),
+                             .after = true,
+                             .limit = count,
+                             .records = steps,
+                             .count = count};
+  VEC_PUSH(r->arena, r->scans, scan);
+}
+
+/* A commit can be reported late. Its row may then be older than the worker's lease, which would look lost. */
+static bool is_newer_than_last_read(const struct call *call, const struct execution *x) {
+  const struct seen_row *seen = (const void *)call->seen_rows.ptr;
+  for (size_t i = 0; i < call->seen_rows.len / sizeof *seen; i++)
+    if (seen[i].kind == RECORD_KIND_execution && uuid_equal(seen[i].id.uuid, x->id))
+      return seen[i].version > 0 && (uint64_t)seen[i].version < x->head.version;
+  return false;
+}
+
+static void add_run(struct commit_read *r, const struct call *call, const struct execution *x) {
+  const struct run_watch *w = call->run_watch;
+  struct record_get get = {.kind = RECORD_KIND_execution, .key = x, .record = x};
+  VEC_PUSH(r->arena, r->gets, get);
+  if (!run_watch_wakes(call, x) || !is_newer_than_last_read(call, x)) return;
+  for (size_t at = home_of(w, x->id); w->entries[at].run; at = (at + 1) & w->mask) {
+    const struct watched_lease *l = &w->entries[at];
+    if (!uuid_equal(l->id, x->id) || !watch_may_have_events(l->run, l->lease_epoch, x)) continue;
+    VEC_PUSH(r->arena, r->runs, *l->run);
+    VEC_PUSH(r->arena, r->originals, l->run);
+    add_finished_steps(r, x, l->run->after);
+  }
+}
+
+const struct worker_events_result *run_watch_read_commit(struct engine *e, const struct call *call,
+                                                         const struct caller *caller,
+                                                         struct arena *arena) {
+  const struct worker_events_args *all = call->args;
+  struct commit_read r = {.arena = arena, .commit = watch_cache_given(&call->watch_cache)};
+  for (uint32_t i = 0; i < r.commit.write_count; i++)
+    if (r.commit.writes[i].record_kind == RECORD_KIND_execution)
+      add_run(&r, call, r.commit.writes[i].record);
+  if (!r.runs.count) return NULL;
+
+  struct worker_events_args args = {.size = all->size, .runs = {r.runs.items, r.runs.count}};
+  struct read_loads rows = {r.gets.items, r.scans.items, r.gets.count, r.scans.count};
+  struct read read = {.op = OP_worker_events, .args = &args, .caller = caller};
+  read_run_on_rows(e, &read, &rows, arena);
+  struct worker_events_result *result = read.result;
+  if (read.rc != FF_OK || !result->events.count) return NULL;
+  struct watch_event *events =
+      arena_copy(arena, result->events.items, result->events.count * sizeof *events);
+  for (size_t i = 0; i < result->events.count; i++)
+    events[i].run = (uint32_t)(r.originals.items[events[i].run] - all->runs.items);
+  result->events.items = events;
+  return result;
 }

@@ -209,6 +209,11 @@ bool wait_take_result(struct call *call, const void *result) {
 
 bool wait_end_from_cache(struct engine *e, struct call *call, const struct caller *caller,
                          struct arena *arena) {
+  if (call->run_watch) {
+    const struct worker_events_result *result = run_watch_read_commit(e, call, caller, arena);
+    clear_result(call);
+    return result && wait_take_result(call, result);
+  }
   struct read_loads rows;
   if (!watch_cache_merge(&call->watch_cache, &rows, arena)) return false;
   struct read read = {.op = call->op, .args = call->args, .caller = caller};

@@ -77,7 +77,7 @@ void watches_take_for_run(struct engine *, const struct execution *, struct call
 uint32_t watches_count_runs(const struct engine *); /* of all those calls */
 /* Lets calls of wait_execution return this run without a read. Its commit began at `sent_us` and has succeeded. */
 void watches_give_finished_run(struct engine *, const struct execution *, int64_t sent_us);
-/* Gives the committed replies and events to the calls that wait for them (watch_cache.h). */
+/* Gives the committed replies, stream items and finished waits to the calls that wait for them (watch_cache.h). */
 void watches_give_writes(struct engine *, const struct record_changes *);
 /* Takes the calls on a run that wait for this record. */
 void watches_take_if(struct engine *e, struct exec_id id,

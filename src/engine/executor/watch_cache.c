@@ -43,13 +43,27 @@ static bool is_usable(const struct record_write *w) {
          (w->kind == RECORD_INSERT && frame->payload.len <= FRAME_MAX_BYTES);
 }
 
-void watch_cache_add_write(struct watch_cache *cache, const struct record_write *w) {
-  struct copied_rows *rows = ensure(&cache->committed);
-  rows->is_incomplete |= rows->writes.count == WRITES_MAX || !is_usable(w);
+static void copy_write(struct copied_rows *rows, const struct record_write *w, bool can_be_used) {
+  rows->is_incomplete |= rows->writes.count == WRITES_MAX || !can_be_used;
   if (rows->is_incomplete) return;
   struct record_write copy = *w;
   copy.record = record_copy(w->record_kind, w->record, &rows->arena);
   VEC_PUSH(&rows->arena, rows->writes, copy);
+}
+
+void watch_cache_add_write(struct watch_cache *cache, const struct record_write *w) {
+  copy_write(ensure(&cache->committed), w, is_usable(w));
+}
+
+void watch_cache_add_commit(struct watch_cache *cache, const struct record_changes *changes,
+                            bool (*is_wanted)(const void *user, const struct record_write *),
+                            const void *user) {
+  struct copied_rows *rows = ensure(&cache->committed);
+  rows->is_incomplete |= rows->writes.count > 0;
+  for (uint32_t i = 0; i < changes->write_count && !rows->is_incomplete; i++) {
+    const struct record_write *w = &changes->writes[i];
+    if (is_wanted(user, w)) copy_write(rows, w, w->kind != RECORD_DELETE);
+  }
 }
 
 void watch_cache_begin_look(struct watch_cache *cache) {
@@ -121,6 +135,12 @@ bool watch_cache_merge(struct watch_cache *cache, struct read_loads *out, struct
     else if (!merge_row(out, w)) return false;
   }
   return true;
+}
+
+struct record_changes watch_cache_given(const struct watch_cache *cache) {
+  const struct copied_rows *given = cache->given;
+  if (!given || given->is_incomplete) return (struct record_changes){};
+  return (struct record_changes){.writes = given->writes.items, .write_count = given->writes.count};
 }
 
 void watch_cache_fini(struct watch_cache *cache) {

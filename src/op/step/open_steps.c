@@ -169,11 +169,16 @@ enum ff_rc steps_load_open(struct tx *tx, const struct execution *x, bool with_c
   return load(tx, x, INDEX_step_open, x->open_steps + x->open_children, INT64_MAX, out);
 }
 
-enum ff_rc steps_open_finished(struct tx *tx, const struct execution *x, uint64_t after,
-                               uint32_t expect, struct tx_scan *scan) {
+struct step steps_finished_start(const struct execution *x, uint64_t after) {
   /* No name is empty, so this position comes before the step whose seq is after + 1. */
   struct step from = step_key_of(x, TEXT_LIT(""), TEXT_LIT(""));
   from.saved = after + 1;
+  return from;
+}
+
+enum ff_rc steps_open_finished(struct tx *tx, const struct execution *x, uint64_t after,
+                               uint32_t expect, struct tx_scan *scan) {
+  struct step from = steps_finished_start(x, after);
   return tx_scan_open(tx, INDEX_step_finished, &from, true, expect, scan);
 }
 

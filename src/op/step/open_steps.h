@@ -49,6 +49,8 @@ enum ff_rc steps_load_open(struct tx *, const struct execution *, bool with_chil
                            struct step_list *) MUST_USE;
 /* Adds those changed steps to a list from steps_load_open without children. */
 void steps_add_staged_open(struct tx *, const struct execution *, struct step_list *);
+/* The position in INDEX_step_finished at which steps_open_finished starts. */
+struct step steps_finished_start(const struct execution *, uint64_t after);
 /* The finished steps whose seq is above `after`, in order. `after` must be below execution.steps_saved. */
 enum ff_rc steps_open_finished(struct tx *, const struct execution *, uint64_t after,
                                uint32_t expect, struct tx_scan *) MUST_USE;

@@ -3,6 +3,7 @@
 Each case gets a new first engine, because a conflict makes an engine distrust parts of its cache for a while.
 """
 
+import copy
 import functools
 import json
 import random
@@ -10,7 +11,8 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from servers import Postgres, Valkey, run_cases, running, serving
+from servers import Postgres, Valkey, run_cases, running, serving, until
+from servers.counting import LOG_STATEMENTS, StatementLog
 
 
 def post(server, path, **body):
@@ -56,6 +58,18 @@ def wait(name, signal="next"):
 
 def suspend(after=0, **fields):
     return {"type": "suspend", "after": after, **fields}
+
+
+def events_during(action, server, run, after=0):
+    """Another run comes first in the request, so an event must name the right lease."""
+    runs = [{"lease": Run(server).lease}, {"lease": run.lease, "after": after}]
+    with ThreadPoolExecutor(1) as pool:
+        waiting = pool.submit(post, server, "worker/events", worker=run.task, wait_ms=30_000, runs=runs)
+        time.sleep(0.05)
+        action()
+        events = waiting.result()["events"]
+    assert {event["lease"] for event in events} == {run.lease}, events
+    return events
 
 
 def a_wait_was_replaced(first, second):
@@ -138,6 +152,44 @@ def items_came_from_both_engines(first, second):
     assert read(0) == list(range(1, 14))
 
 
+def waits_finished_on_both_engines(first, second):
+    """A watching worker must not get only the outcome that its own engine has committed."""
+    run = Run(first)
+
+    def send_signals():
+        run.signal(second, "next", "a")
+        run.signal(first, "next", "b")
+
+    for after in range(0, 12, 2):
+        run.send(first, wait(f"a-{after}"), wait(f"b-{after}"))
+        values = [event["step"]["value"] for event in events_during(send_signals, first, run, after)]
+        assert values in (["a"], ["a", "b"]), values
+
+
+def a_watched_run_was_suspended(first, _second):
+    run = Run(first)
+    events = events_during(lambda: run.send(first, wait("a"), suspend()), first, run)
+    assert [event["type"] for event in events] == ["lost"]
+
+
+def a_child_result_needs_no_read(first, _second, database):
+    """A poll of the store can notice the commit first, so one round without a read is enough."""
+    log = StatementLog(database)
+
+    def reads_steps(value):
+        parent = Run(first)
+        parent.send(first, {"type": "start_child", "name": "child", "task": parent.task, "input": None})
+        child = copy.copy(parent)
+        child.claim(first)
+        log.read_new()
+        [event] = events_during(lambda: child.send(first, {"type": "finish", "value": value}), first, parent)
+        assert (event["step"]["name"], event["step"]["value"]) == ("child", value)
+        return any(sql.startswith("SELECT") and '(t."saved",' in sql for sql in log.read_new())
+
+    assert reads_steps("x" * 10_000), "a large result is not in the child's row"
+    until(lambda: not reads_steps(7), "an event from the commit")
+
+
 def a_named_suspension_needs_its_open_wait(first, second):
     run = Run(first)
     assert run.send(first, suspend(name="rejected"))["stay"]
@@ -181,6 +233,8 @@ CHECKS = [
     a_signal_arrived_before_the_suspension,
     a_run_became_ready_beside_a_suspension,
     items_came_from_both_engines,
+    waits_finished_on_both_engines,
+    a_watched_run_was_suspended,
     a_named_suspension_needs_its_open_wait,
     calls_alternate_between_engines,
 ]
@@ -195,8 +249,9 @@ def run_checks(database, work, checks):
 
 
 def on_postgres(work):
-    database = Postgres(work)
-    run_checks(database, work, [*CHECKS, functools.partial(only_a_step_was_changed, database=database)])
+    database = Postgres(work, *LOG_STATEMENTS)
+    with_database = only_a_step_was_changed, a_child_result_needs_no_read
+    run_checks(database, work, [*CHECKS, *(functools.partial(check, database=database) for check in with_database)])
 
 
 def on_valkey(work):
