@@ -1,5 +1,7 @@
 package flowfabric
 
+import "time"
+
 // earlySuspension exists while a suspend command that was sent together with a wait has no result.
 type earlySuspension struct {
 	lose func() // reports a lost lease, which the suspension itself may have caused
@@ -15,7 +17,14 @@ func (inv *invocation) isLoneWait(op *operation, cmd *command) bool {
 	}
 	return inv.cancellation == nil && inv.failure == nil && inv.suspension == nil && !inv.isLeaving &&
 		len(inv.calls) == 0 && len(inv.withdrawals) == 0 && len(inv.snoozedSteps) == 0 &&
-		len(inv.history.steps) < lingerMinSteps && !inv.isPinned()
+		!inv.mayEndWhileLingering(op, cmd) && !inv.isPinned()
+}
+
+func (inv *invocation) mayEndWhileLingering(op *operation, cmd *command) bool {
+	count := len(inv.history.steps)
+	isLongSleep := op.kind == "sleep" && cmd.DurationMS != nil &&
+		*cmd.DurationMS > milliseconds(time.Duration(count)*lingerPerStep)
+	return count >= lingerMinSteps && !isLongSleep
 }
 
 // suspendEarly lets the suspension share the commit that opens the wait. The server suspends the run only if the named

@@ -46,6 +46,18 @@ test("a short step costs one command", async (context) => {
   );
 });
 
+test("a run with a long history is suspended together with a long sleep", async (context) => {
+  const { app, proxied, sent } = await setUp(context, {});
+  proxied.task("poll", async (task) => {
+    await Promise.all(Array.from({ length: 60 }, (_, key) => task.step("check", () => key, { key })));
+    await task.sleep("nap", "1h");
+  });
+  await proxied.worker({ handleSignals: false });
+  await reaches(await app.remote("poll").submit(null), "sleeping");
+  const commands = sent.flatMap((body) => (JSON.parse(body) as { commands?: Record<string, string>[] }).commands ?? []);
+  assert.equal(commands.find(({ type }) => type === "suspend")?.name, "nap");
+});
+
 test("a worker checks the store format once, before it registers", async (context) => {
   const overrides = { store_format: 10 };
   const { app, proxied, paths } = await setUp(context, overrides);

@@ -426,7 +426,7 @@ export class Invocation {
     if (step.isCleanup && MARKED_COMMANDS.includes(type)) fields = { ...fields, cleanup: true };
     const name = type === "charge" ? undefined : step.name;
     const response = this.post(type, { name, key: step.key, started_after: this.delivered, ...fields }, json);
-    if (WAIT_COMMANDS.includes(type) && this.#isLoneWait(step)) this.holdBack(this.#suspendEarly(step, type));
+    if (WAIT_COMMANDS.includes(type) && this.#isLoneWait(step, fields)) this.holdBack(this.#suspendEarly(step, type));
     const result = await response;
     if (result.error) throw new FlowFabricError(result.error.message, result.error);
     if ("group_size" in fields && fields.group_size) this.#isStayGranted = !!result.stay;
@@ -680,8 +680,7 @@ export class Invocation {
     this.isIdle = this.#setStaying(mayStay && pending.some(({ hasUnstarted }) => hasUnstarted));
     if (this.isIdle) return this.#delaySuspension(STAY_CHECK_MS);
     const needed = pending.filter(({ plan, failure }) => plan.kind === "child" && !failure).map(({ needed }) => needed);
-    const count = this.history.steps.size;
-    const lingerMs = count < LINGER_MIN_STEPS ? 0 : this.#activeAt + count / 10 - now();
+    const lingerMs = this.#activeAt + this.#lingerMs() - now();
     if (lingerMs > 0 && (needed.length === 0 || needed.includes(1))) return this.#delaySuspension(lingerMs);
     const children = Math.min(MAX_STEPS, ...needed);
     const known = [...this.history.steps.values()].filter(({ state }) => state !== "absent");
@@ -691,13 +690,19 @@ export class Invocation {
   }
 
   /** Whether the run would be suspended as soon as the server has opened the step. */
-  #isLoneWait(step: StepName): boolean {
+  #isLoneWait(step: StepName, fields: { duration_ms?: number }): boolean {
     if (!this.host.suspendsEarly || this.pending.size !== 1 || this.#outstanding > 0) return false;
     const [wait] = this.pending;
     if (!wait?.isAwaited || wait.plan.isUnordered || wait.steps.length !== 1 || wait.steps[0] !== step) return false;
     const hasOtherWork = this.cancellation ?? this.#ending ?? this.calls?.inFlight;
     const hasRunningCalls = !!this.#abandonedCalls?.size || !!this.snoozedSteps?.length;
-    return !hasOtherWork && !hasRunningCalls && this.history.steps.size < LINGER_MIN_STEPS;
+    const sleepMs = wait.plan.kind === "sleep" ? Math.max(0, fields.duration_ms ?? 0) : 0;
+    return !hasOtherWork && !hasRunningCalls && sleepMs >= this.#lingerMs();
+  }
+
+  #lingerMs(): number {
+    const count = this.history.steps.size;
+    return count < LINGER_MIN_STEPS ? 0 : count / 10;
   }
 
   /**

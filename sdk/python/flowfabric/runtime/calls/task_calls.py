@@ -154,6 +154,7 @@ class Calls:
             else:
                 fields["duration_ms"] = milliseconds(length, name, may_be_negative=True)
         wait = Request("sleep", name, key, "wait", fields)
+        wait.sleep_ms = fields.get("duration_ms", 0)
         return Pending(wait, lambda: finished(wait.step) and None)
 
     def signal(self, key: str, name: str, kind: Any, timeout: Duration | None, asks: Fields | None = None) -> Pending:

@@ -485,7 +485,7 @@ class Invocation:
         if self.scheduled:
             scheduled, self.scheduled = self.scheduled, {}
             for operation in scheduled:
-                if is_lone_wait(self, operation) and not self._has_work_before_suspending():
+                if is_lone_wait(self, operation) and not self._has_work_before_suspending(operation):
                     start_and_suspend(self, operation)
                 else:
                     self.start(operation)
@@ -631,8 +631,10 @@ class Invocation:
         self.end("suspend", {**fields, "known_steps": len(self.history.steps)})
         return None
 
-    def _has_work_before_suspending(self) -> bool:
-        may_linger = len(self.history.steps) + 1 >= LINGER_MIN_STEPS and self.host.may_linger()
+    def _has_work_before_suspending(self, wait: Operation) -> bool:
+        steps = len(self.history.steps) + 1
+        may_end_soon = wait.sleep_ms / 1000 < min(steps * LINGER_S_PER_STEP, LINGER_MAX_S)
+        may_linger = steps >= LINGER_MIN_STEPS and may_end_soon and self.host.may_linger()
         return bool(may_linger or self._interruptions or self._abandoned_attempts) or self._release_delay_ms is not None
 
     def _backoff_s(self) -> float:

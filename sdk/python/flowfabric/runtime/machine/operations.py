@@ -43,6 +43,7 @@ class Operation:
     is_timeout = False  # it stands for a timer of asyncio
     is_withdrawable = True
     is_ordered = True  # the outcome has a seq
+    sleep_ms = 0  # the duration of a new sleep
     rival_names: Collection[str] = ()  # of the other waits that take the same messages
 
     position: float | None = None  # of the outcome among the run's outcomes, once that is known
