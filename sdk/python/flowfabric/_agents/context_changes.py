@@ -26,6 +26,7 @@ from .typed_values import decode, encode, fields_of, is_record, set_field
 
 SEQUENCES = (list, tuple, deque, set)
 MISSING = object()
+EMPTY: dict[Any, Any] = {}  # the members of every empty list or dict, which most fields of a message are
 
 locks: weakref.WeakKeyDictionary[AsyncTask, dict[int, asyncio.Lock]] = weakref.WeakKeyDictionary()
 
@@ -77,8 +78,6 @@ def traits_of_holder(holder: Any) -> Traits:
 
 
 def members_of(holder: Any) -> dict[Any, Any]:
-    if type(holder) in (dict, list) and not holder:  # most fields of a message
-        return {}
     return traits_of_holder(holder).read_members(holder)
 
 
@@ -91,7 +90,7 @@ def has_same_members(old: dict[Any, Any], new: dict[Any, Any]) -> bool:
 
 
 def difference(holder: Any, old: dict[Any, Any], new: dict[Any, Any]) -> dict[str, Any]:
-    if not (old or new) or has_same_members(old, new):
+    if has_same_members(old, new):
         return {}
     changed = [key for key, value in new.items() if old.get(key, MISSING) is not value]
     removed = [key for key in old if key not in new]
@@ -150,16 +149,23 @@ class Snapshot:
             path = paths[id(holder)]
             for key, member in members.items():
                 kind: type = type(member)  # `isinstance` would load a lazy object
-                if member is None or kind is str or id(member) in paths or (traits := traits_of(kind)).is_scalar:
+                if member is None or kind is str or id(member) in paths:
                     continue
-                paths[id(member)] = [*path, key]
-                if traits.is_tracked:
+                if (kind is dict or kind is list) and not member:
+                    self.mutable.append((member, EMPTY))
+                elif (traits := traits_of(kind)).is_scalar:
+                    continue
+                elif traits.is_tracked:
                     pending.append((member, traits))
                 else:
                     self.untracked.append(member)
+                paths[id(member)] = [*path, key]
+
+    def possibly_changed(self) -> list[tuple[Any, dict[Any, Any]]]:
+        return [entry for entry in self.mutable if entry[1] is not EMPTY or entry[0]]
 
     def changed(self) -> list[Any]:
-        return [holder for holder, old in self.mutable if difference(holder, old, members_of(holder))]
+        return [holder for holder, old in self.possibly_changed() if difference(holder, old, members_of(holder))]
 
     def changes(self) -> list[dict[str, Any]]:
         lengths = {id(holder): len(old) for holder, old in self.mutable}
@@ -170,7 +176,7 @@ class Snapshot:
         ]
 
     def roll_back(self) -> None:
-        for holder, old in self.mutable:
+        for holder, old in self.possibly_changed():
             if change := difference(holder, members_of(holder), old):
                 apply_difference(holder, change)
 

@@ -22,7 +22,8 @@ async def call_checking_state(
     step_state.set(state)  # each attempt has its own context
 
     def reject_changes(allowed: Container[int]) -> None:
-        for holder in [holder for holder, old in snapshot.mutable if has_changed(holder, old)] + objects.changed():
+        changed = [holder for holder, old in snapshot.possibly_changed() if has_changed(holder, old)]
+        for holder in changed + objects.changed():
             # LangGraph itself ignores a change to the outermost object.
             if (path := snapshot.paths[id(holder)]) and id(holder) not in allowed:
                 snapshot.roll_back()
@@ -53,4 +54,5 @@ def snapshot_message_parts() -> Snapshot:
     """A provider may adapt content blocks to its request in place. Roll that back when its call ends."""
     holders = Snapshot(step_state.get()).mutable
     messages = (fields for holder, fields in holders if "content" in fields and isinstance(holder, BaseMessage))
-    return Snapshot([part for fields in messages for part in fields.values() if type(part) is not str])
+    parts = (part for fields in messages for part in fields.values())
+    return Snapshot([part for part in parts if part is not None and type(part) is not str])
