@@ -60,6 +60,25 @@ def test_a_cancelled_submission_does_not_affect_the_others(app: App) -> None:
     assert {run.describe().key for run in app.runs(task="note")} >= {"0", "1", "3", "4"}
 
 
+def test_a_submission_that_is_cancelled_in_an_outage_is_not_sent_later(monkeypatch: pytest.MonkeyPatch) -> None:
+    note = App(f"http://127.0.0.1:{free_port()}").remote("note")
+    attempts, exchange = [], Client._aexchange
+    monkeypatch.setattr(Client, "_aexchange", lambda self, sent: attempts.append(sent.body) or exchange(self, sent))
+
+    async def submit():
+        tasks = [asyncio.create_task(note.options(key=f"key-{number}").asubmit()) for number in range(4)]
+        while not any(b"key-2" in body for body in attempts):
+            await asyncio.sleep(0.01)
+        tasks[2].cancel()
+        await asyncio.wait([tasks[2]])
+        attempts.clear()
+        while not any(b"key-3" in body for body in attempts):
+            await asyncio.sleep(0.01)
+
+    asyncio.run(submit())
+    assert not any(b"key-2" in body for body in attempts)
+
+
 def test_every_caller_gets_an_outage() -> None:
     note = App(f"http://127.0.0.1:{free_port()}", outage_timeout="100ms").remote("note")
 

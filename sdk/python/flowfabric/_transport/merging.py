@@ -40,25 +40,40 @@ class Merger:
     def _flush(self) -> None:
         waiting, self._waiting = [one for one in self._waiting if not one.response.done()], []
         for first in range(0, len(waiting), MAX_RUNS):
-            sender = self._loop.create_task(self._send_batch(waiting[first : first + MAX_RUNS]))
-            self._senders.add(sender)
-            sender.add_done_callback(self._senders.discard)
+            self._start_sender(waiting[first : first + MAX_RUNS])
+
+    def _start_sender(self, batch: list[Waiting]) -> None:
+        """Every submission has a request ID, so a caller that gets no response here can safely send it again."""
+        sender = self._loop.create_task(self._send_batch(batch))
+        self._senders.add(sender)
+
+        def stop_if_cancelled(response: asyncio.Future[Any]) -> None:
+            if response.cancelled():  # a retry of the batch would submit that run after its caller has given up
+                sender.cancel()
+
+        def release_callers(_: object) -> None:
+            self._senders.discard(sender)
+            respond(batch, [None] * len(batch))
+
+        sender.add_done_callback(release_callers)
+        for one in batch:
+            one.response.add_done_callback(stop_if_cancelled)
 
     async def _send_batch(self, batch: list[Waiting]) -> None:
-        """Every submission has a request ID, so its caller can safely send it again to learn its own error."""
-        responses: list[Any] = [None] * len(batch)
+        if len(batch) == 1:
+            return
+        body = b'{"runs":[%s]}' % b",".join(one.request.body for one in batch)
         try:
-            if len(batch) > 1:
-                body = b'{"runs":[%s]}' % b",".join(one.request.body for one in batch)
-                request = batch[0].request._replace(path="/v1/runs/batch", body=body)
-                responses = (await self._send(request))["runs"]
+            respond(batch, (await self._send(batch[0].request._replace(path="/v1/runs/batch", body=body)))["runs"])
         except FlowFabricError as problem:
             if is_outage(problem):  # each caller would wait for the same time again
-                responses = [problem] * len(batch)
-        finally:
-            for one, response in zip(batch, responses, strict=True):
-                if not one.response.done():
-                    one.response.set_result(response)
+                respond(batch, [problem] * len(batch))
+
+
+def respond(batch: list[Waiting], responses: list[Any]) -> None:
+    for one, response in zip(batch, responses, strict=True):
+        if not one.response.done():
+            one.response.set_result(response)
 
 
 mergers: dict[tuple[Send, asyncio.AbstractEventLoop], Merger] = {}
