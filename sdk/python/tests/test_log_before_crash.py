@@ -42,6 +42,14 @@ def test_every_line_arrives_once_and_in_order(
     assert "".join(frame["payload"] for frame in app.connect().call("read_stream", **about).body["frames"]) == expected
 
 
+def test_an_embedded_server_outlives_its_only_user(start: Start, tmp_path: Path) -> None:
+    program = PROGRAM.format(isolation=None).replace("worker.wait()", 'chatty.options(key="k").run(50, 1)')
+    assert start(program).wait() == -signal.SIGKILL
+    until(lambda: not processes(os.environ["FLOWFABRIC_SERVER"], str(tmp_path)))
+    app = App(tmp_path / "runs.db")
+    assert log_of(app, app.find("k").id) == "".join(f"{number} x\n" for number in range(50))
+
+
 def test_the_server_waits_for_a_slow_renewer(start: Start, tmp_path: Path) -> None:
     """A server on the worker's machine notices its death too, and would close the log first."""
     app = App(tmp_path / "runs.db")

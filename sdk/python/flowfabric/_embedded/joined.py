@@ -21,6 +21,22 @@ SIGKILL = 9
 joiners: list[subprocess.Popen[bytes]] = []  # kept until they have exited
 
 
+class Descriptor:
+    """A daemon closes all descriptors, and its own files then get their numbers."""
+
+    def __init__(self, number: int) -> None:
+        self.number, self._identity = number, os.fstat(number)
+
+    def is_open(self) -> bool:
+        with contextlib.suppress(OSError):
+            return os.path.samestat(os.fstat(self.number), self._identity)
+        return False
+
+    def close(self) -> None:
+        if self.is_open():
+            os.close(self.number)
+
+
 class Joined:
     """The server keeps running until `close`, until this object is collected, or until the process exits."""
 
@@ -29,6 +45,7 @@ class Joined:
         self._settings = {**(settings or {}), "FF_STORE_URL": store}
         self._directory = None if "://" in store or os.path.isabs(store) else os.getcwd()
         self._is_in_memory = store.startswith("memory:")
+        self._membership: Descriptor | None = None
         self._terms: dict[str, str] = {}
         self._leave: Callable[[], object] = lambda: None
         self.begin_anew()
@@ -52,13 +69,17 @@ class Joined:
         """Empty until the server has been reached once."""
         return self._terms
 
+    def membership(self) -> list[int]:
+        """A process that inherits these descriptors also keeps the server running."""
+        return [self._membership.number] if self._membership and self._membership.is_open() else []
+
     def close(self) -> None:
         self._leave()
 
     def _join(self) -> None:
         process = self._start_joiner()
         assert process.stdin and process.stdout and process.stderr
-        leave = weakref.finalize(self, process.stdin.close)
+        membership, leave = Descriptor(process.stdin.fileno()), weakref.finalize(self, process.stdin.close)
         try:
             with process.stdout, process.stderr:
                 line = process.stdout.readline()
@@ -67,7 +88,8 @@ class Joined:
                 self.name, self._terms = read_address(line, b"" if line else process.stderr.readline())
             if "file" in self._terms and not self._is_in_memory:
                 # Holding the joiner's lock lets it exit, so that the application has no child that it didn't start.
-                close_joiner, leave = leave, weakref.finalize(self, lock_users(self._terms["file"]))
+                membership = lock_users(self._terms["file"])
+                close_joiner, leave = leave, weakref.finalize(self, membership.close)
                 close_joiner()
                 process.wait()
         except BaseException:
@@ -75,7 +97,7 @@ class Joined:
             raise
         leave.atexit = False  # other exit handlers may still need the server
         self._leave()
-        self._leave = leave
+        self._membership, self._leave = membership, leave
 
     def _start_joiner(self) -> subprocess.Popen[bytes]:
         command, pipe = [*server_command(), "--join"], subprocess.PIPE
@@ -91,21 +113,13 @@ class Joined:
         return process
 
 
-def lock_users(base: str) -> Callable[[], None]:
-    """Returns a function that releases the lock."""
+def lock_users(base: str) -> Descriptor:
     assert sys.platform != "win32"
     import fcntl
 
     users = os.open(f"{base}.users", os.O_RDWR | os.O_CLOEXEC)
     fcntl.flock(users, fcntl.LOCK_SH)
-    identity = os.fstat(users)
-
-    def release() -> None:
-        with contextlib.suppress(OSError):  # a daemon closes all descriptors, and its own files then get their numbers
-            if os.path.samestat(os.fstat(users), identity):
-                os.close(users)
-
-    return release
+    return Descriptor(users)
 
 
 def read_address(line: bytes, complaint: bytes) -> tuple[str, dict[str, str]]:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from ..._embedded.interpreter import find_interpreter
+from ..._embedded.joined import Joined
 from ..._embedded.location import Place
 from ..._embedded.programs import NO_TERMINAL
 from ..protocol.commands import PROTOCOL
@@ -124,6 +125,8 @@ class Leases:
                 if self.probe_server:
                     terms["listener"] = self.probe_server.listener.fileno()
                 inherited = [int(terms[name]) for name in ("file", "steps", "probe_state", "listener") if name in terms]
+                # If this is the embedded server's last user, the server must outlive it to get the renewer's report.
+                inherited += self._place.membership() if isinstance(self._place, Joined) else []
             self._process = subprocess.Popen(
                 [self._python, "-I", "-S", str(RENEWER)],
                 stdin=subprocess.PIPE,
