@@ -106,8 +106,8 @@ class App(AppClient):
             processes of the same user share. A server's URL may have a path prefix. Without a port, it
             uses port 80 or 443, so add `:9090` for the default port of `ff-server`.
         token: The API token for a URL. Defaults to the environment variable `FF_API_TOKEN`.
-        name: Identifies the application among those that share a store. With a name, the schedules of tasks that you
-            remove or rename are deleted on the next deploy.
+        name: Identifies the application among those that share a store. With a name, the schedules and `on`
+            subscriptions of a task that you remove or rename end ten minutes after its last worker has stopped.
         task_defaults: Options of `task` for all tasks, such as `{"retries": 3}`. A task's own value replaces the
             default, even if it is 0 or `None`. Names, subscriptions and batch options cannot be defaults.
         encryption_keys: Keys of 64 hex digits by ID, such as `{"k2": new, "k1": old}`. The first key encrypts the
@@ -119,7 +119,7 @@ class App(AppClient):
         tasks: The app's tasks, as a dict of `Handler` objects by name.
 
     Raises:
-        FlowFabricError: `store` is neither a file name nor a supported URL.
+        FlowFabricError: `store` is empty. Any other invalid store is reported by the first call that needs it.
         BadValue: An encryption key, `task_defaults` or `outage_timeout` is invalid.
     """
 
@@ -271,11 +271,11 @@ class App(AppClient):
                 event's value are the run's arguments.
             cancel_on: The name of a published event, or up to 16 names. Each such event asks the task's earlier runs
                 with the same subject to cancel.
-            cancellation: Where `Run.cancel(ask=True)` raises `CancelAsked`. With `"all"`, the default, every open wait
-                and later step raises it, unless it has `cleanup=True`. A step or child without that option fails the
-                run if it starts while the task is handling the request. With `"once"`, the task can decline: the oldest
-                open wait or the next step raises it, and later steps run. If that ends a branch, the other branches get
-                it too. A step that starts while an exception is being handled then never raises it.
+            cancellation: Where `Run.cancel(ask=True)` raises `CancelRequested`. With `"all"`, the default, every open
+                wait and later step raises it, unless it has `cleanup=True`. A step or child without that option fails
+                the run if it starts while the task is handling the request. With `"once"`, the task can decline: the
+                oldest open wait or the next step raises it, and later steps run. If that ends a branch, the other
+                branches get it too. A step that starts while an exception is being handled then never raises it.
             retention: How long finished runs are stored. Defaults to the server's setting.
             failure_retention: How long failed and timed-out runs are stored. Defaults to `retention`.
             expires: A run times out unless it starts within this duration after it is due. A run's own `expires` takes
@@ -560,7 +560,8 @@ class App(AppClient):
     ) -> None:
         """Define a concurrency or rate limit, which tasks and steps name in their `limits`. It applies across workers.
 
-        This opens no connection. A worker saves the definition when it starts, and replaces any earlier one.
+        This opens no connection. A worker saves the definition when it starts, and replaces any earlier one. A run or
+        step that names a limit which has never been defined waits until you define it.
 
         Args:
             name: The limit's name, such as `"llm"`. With a key, as in `"tenant:acme"`, it applies only to that key.

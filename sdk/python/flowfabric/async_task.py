@@ -245,7 +245,7 @@ class AsyncTask(BaseTask):
         await self._post(lambda: self._calls.progress(percent, message))
 
     async def log(self, *values: object) -> None:
-        """Write a line to the run's log, which `ff tail` and the console show. See `Task.log`."""
+        """Write a line to the run's log, which `ff logs` and the console show. See `Task.log`."""
         await self._post(lambda: self._calls.log(values))
 
     async def charge(self, unit: str, amount: int) -> int:

@@ -114,6 +114,8 @@ class RunExpired(RunFailed):
 class DuplicateRun(FlowFabricError):
     """Another run holds the key, and the submission has the option `on_conflict="reject"`. Nothing was submitted.
 
+    A submission without `on_conflict` raises it too, if a cancelled run with a different input holds the key.
+
     Attributes:
         run_id: The ID of the run that holds the key.
     """
@@ -210,7 +212,7 @@ class CancelAsked(FlowFabricError):
 
     Catch it to clean up in steps with `cleanup=True`, and then raise it again. If the task swallows it, every later
     step and wait raises it too, unless the task has `cancellation="once"`.
-    `except Exception` catches it too. `CancelRequested` is another name for this class.
+    `except Exception` catches it too. Import this class as `CancelRequested`. Tracebacks show it as `CancelAsked`.
 
     Attributes:
         reason: The reason that was passed to `Run.cancel`.

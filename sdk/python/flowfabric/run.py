@@ -296,17 +296,19 @@ class Run[R]:
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
         """Cancel the run and its unfinished child runs.
 
-        A synchronous step that is in progress runs to its end, and its result is saved. With `ask`, a task option
-        such as `cancellation` makes a step that outlasts the worker's `grace` raise `CancelRequested` instead, and its
-        result is dropped.
+        A synchronous step that is in progress runs to its end, and its result is saved. With `ask`, a step that
+        outlasts the worker's `grace` raises `CancelRequested` instead, and its result is dropped.
+
+        Cancelling also dismisses the run, so a retry needs `force`. A run that has already failed or timed out keeps
+        its status, and is only dismissed.
 
         Args:
             reason: Stored with the run, and reported as `RunCancelled.reason`.
-            ask: If `True`, let the task clean up first. Its next new step or wait raises `CancelAsked`, and the run is
-                cancelled when that exception leaves the task. Defaults to `False`, which cancels immediately.
+            ask: If `True`, let the task clean up first. Its next new step or wait raises `CancelRequested`, and the run
+                is cancelled when that exception leaves the task. Defaults to `False`, which cancels immediately.
 
         Raises:
-            FlowFabricError: The run has already finished.
+            FlowFabricError: The run has already completed.
         """
         self._perform(self._cancel(reason, ask))
 
@@ -426,15 +428,17 @@ class Run[R]:
             from_step: Also run this step again, and the steps that started after it.
             from_key: The key of that step. If you omit it for steps with keys, all failed steps of that name run again.
             fresh: Discard all saved steps. The steps get new idempotency keys.
-            force: Retry even if the run is dismissed, its deadline is a date that has passed, or it or a child has
-                reached the limit of ten manual retries. With `fresh`, also skip an undo that didn't complete.
+            force: Retry even if the run is cancelled or dismissed, its deadline is a date that has passed, the retry
+                could keep a step that was undone, or the run or a child has reached the limit of ten manual retries.
+                With `fresh`, also skip an undo that didn't complete.
             failed_steps: Run only the failed, interrupted and undone steps again, and keep the steps after them.
             rerun: Also accept a run that has completed, and run it again.
 
         Raises:
             DuplicateRun: Another unfinished run now has this run's key.
-            FlowFabricError: The run has not finished, has completed, or has no such step. Also if steps started after
-                the failed one, such as a refund. In that case, choose with `from_step`, `failed_steps` or `fresh`.
+            FlowFabricError: The run has not finished, needs `force` or `rerun`, or has no such step. Also if steps
+                started after the failed one, such as a refund. In that case, choose with `from_step`, `failed_steps` or
+                `fresh`.
         """
         fields = retry_fields(from_step, from_key, fresh, force, failed_steps, rerun)
         self._perform(self._retry(fields))

@@ -197,6 +197,8 @@ class Submitter[**P, R]:
     ) -> Run[R]:
         """Send a signal to the unfinished run with the `key` option. If there is none, start one in the same commit.
 
+        By default, a failed run keeps its key and receives the signal, until you retry or dismiss that run.
+
         If the run completes with such signals unread, a new run starts and receives them in order, unless such a signal
         started the completed run and that run read none.
 

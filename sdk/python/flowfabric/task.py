@@ -119,8 +119,8 @@ class BaseTask:
             timeout: The time limit for one attempt, which then fails with `TimeoutError`. An async function is
                 cancelled. A sync function runs to its end, and its result is dropped. Defaults to no limit.
             limits: The names of up to four concurrency and rate limits. Each attempt waits for a slot in all of them.
-            cleanup: If `True`, the step, wait or child run never raises `CancelAsked`, and keeps its retries after a
-                cancellation request. Use it for steps in `finally` and in `except CancelRequested`.
+            cleanup: If `True`, the step, wait or child run never raises `CancelRequested`, and keeps its retries after
+                a cancellation request. Cleanup in `finally` and in `except CancelRequested` needs this option.
             at_most_once: If `True`, the step's start is saved before its function is called, and the step is never
                 retried automatically. If it is interrupted, it raises `StepFailed` with the `error_type`
                 `"StepInterrupted"`. This costs one more write.
@@ -492,7 +492,7 @@ class Task(BaseTask):
         self._calls.progress(percent, message, is_lasting=True)
 
     def log(self, *values: object) -> None:
-        """Write a line to the run's log, which `ff tail` and the console show. Values are formatted as by `print`.
+        """Write a line to the run's log, which `ff logs` and the console show. Values are formatted as by `print`.
 
         Outside a step, a line is not written again when the run resumes after a wait. Inside a step, it is written each
         time the step runs.

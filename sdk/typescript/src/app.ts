@@ -30,7 +30,7 @@ import { type Catalog, createWorker, type Worker, type WorkerOptions } from "./w
 
 /** Options of an `App`. */
 export interface AppOptions extends Pick<ClientOptions, "logger" | "encryptionKeys"> {
-  /** Lets the server remove the schedules of tasks that this app no longer defines. */
+  /** With a name, the schedules and `on` of a task that you remove end ten minutes after its last worker stops. */
   name?: string;
   /** @deprecated This option has no effect. */
   strict?: 1;
@@ -129,7 +129,10 @@ export class App extends Client {
     return new Map([...this.#catalog.tasks].map(([name, { spec }]) => [name, new TaskHandle(spec, this.connection)]));
   }
 
-  /** Defines a limit that tasks, runs and steps can name in `limits`. It takes effect when a worker starts. */
+  /**
+   * Defines a limit that tasks, runs and steps can name in `limits`. It takes effect when a worker starts. A run or step
+   * that names a limit which has never been defined waits until you define it.
+   */
   limit(name: string, options: LimitOptions): void {
     checkOptions(options, ["running", "open", "per", "each"]);
     encode(options, "options"); // rejects NaN, which would be sent as null and mean no limit

@@ -248,8 +248,9 @@ const struct cli_verb cli_verb_limit = {
         "ff submit chat --limit openai --limit tenant:acme --share acme\n"
         "ff limit list",
     .notes =
-        "A run names its limits when it is submitted. A limit has no effect until you\n"
-        "define it with `limit set`.\n"
+        "A run names its limits when it is submitted. If a limit has never been defined,\n"
+        "its runs wait until you define it with `limit set`, or release them with\n"
+        "`limit delete`.\n"
         "\n"
         "`limit set` replaces the whole definition, so any option that you leave out is\n"
         "removed. `limit update` changes only the options that you give, and the value\n"

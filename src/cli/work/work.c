@@ -144,7 +144,7 @@ const struct cli_verb cli_verb_work = {
     "\n"
     "The command can write reports to file descriptor 3, one JSON object per line:\n"
     "  {\"progress\": 40, \"message\": \"half way\"}      shown by ff get\n"
-    "  {\"frame\": \"any text\"}                        shown by ff tail\n"
+    "  {\"frame\": \"any text\"}                        shown by ff logs\n"
     "  {\"usage\": {\"tokens\": 90}, \"budget_id\": \"…\"}  charges a budget\n"
     "At the budget's hard limit, the command is stopped and the run fails permanently.\n"
     "\n"

@@ -53,7 +53,10 @@ export class CancelRequested extends FlowFabricError {}
 /** A charge took the run over its task's budget. The charge is recorded. `field` is the unit. */
 export class BudgetExceeded extends FlowFabricError {}
 
-/** A run was submitted with `onConflict: "reject"`, and the run `runId` holds its key. */
+/**
+ * The run `runId` holds the key. Either the submission has `onConflict: "reject"`, or that run was cancelled and has
+ * another input.
+ */
 export class DuplicateRun extends FlowFabricError {
   readonly runId: string = "";
 }

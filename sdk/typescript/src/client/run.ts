@@ -66,7 +66,10 @@ export interface RunRetryOptions {
   keepStart?: boolean;
   /** Keeps failed steps too, so the handler receives their failures again. */
   keep?: boolean;
-  /** Overrides a dismissal, a past deadline and the limit of ten retries. With `fresh`, it also skips a failed undo. */
+  /**
+   * Overrides a cancellation or dismissal, a deadline that is a past date, the checks of undone steps and the limit of
+   * ten retries. With `fresh`, it also skips a failed undo.
+   */
   force?: boolean;
 }
 
@@ -194,7 +197,10 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
     await this.#answer(name, { ...options, reject: true });
   }
 
-  /** Cancels the run. With `ask`, its handler receives `CancelRequested` and can clean up first. */
+  /**
+   * Cancels the run. With `ask`, its handler receives `CancelRequested` and can clean up first. Cancelling also
+   * dismisses the run, even if it has already failed, so `retry` then needs `force`.
+   */
   async cancel(reason?: string, options: { ask?: boolean } = {}): Promise<void> {
     await this.#connection.post(await this.#path("/cancel"), { reason, ...options }).catch(async (error: unknown) => {
       if (!hasCode(error, "execution_not_active") || (await this.describe()).status !== "cancelled") throw error;
