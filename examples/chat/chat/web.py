@@ -37,7 +37,7 @@ async def send_message(
     conversation_id: UUID, id: Annotated[UUID, Body()], text: Annotated[str, Body(min_length=1, max_length=4000)]
 ) -> None:
     """Send the message to the conversation's run, and start a run if there is none."""
-    await conversation.options(key=str(conversation_id), unique_until="resolved").asignal_with_start(
+    await conversation.options(key=str(conversation_id)).asignal_with_start(
         "message", UserMessage(str(id), text), call=conversation.call(history=[])
     )
 
