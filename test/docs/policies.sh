@@ -1,3 +1,3 @@
 # shellcheck shell=bash disable=SC2034
 FLOW=$(ff flow create)
-EID=$(ff submit report)
+RUN=$(ff submit report)
