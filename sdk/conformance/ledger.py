@@ -217,7 +217,7 @@ class Audit:
 
     def _has_error(self, run: str) -> bool:
         """The programs compensate only for a cancellation, and not for a failure."""
-        return any(entry["event"] == "error" for entry in self._last_invocation[run])
+        return any(entry["event"] == "error" for entry in self._last_invocation.get(run, ()))
 
     def _runs_of(self, parents: tuple[Node, ...]) -> list[str]:
         """The outermost saga of each run, from the top run to the one that contains the node."""

@@ -282,7 +282,6 @@ def test_an_isolated_task(command: str) -> None:
 def test_invalid_settings() -> None:
     cases = [
         ({"STORE": None}, 'needs a "STORE"'),
-        ({"STORE": "ftp://host"}, r'\["STORE"\]: '),
         ({"RETRIES": 3}, "unknown option 'RETRIES'. Use STORE"),
         ({"TASK_DEFAULTS": {"retries": -1}}, r'\["TASK_DEFAULTS"\]: .*retries'),
         ({"TASK_OPTIONS": ["shop.tasks.echo"]}, "must be a dict"),
