@@ -414,6 +414,7 @@ static const struct rule rules[] = {
     {"reject_completed", ANY, 0, NULL, 0},
     {"reject_unwanted", ANY, 0, NULL, 0},
     {"completed_at", ANY, 0, NULL, 0},
+    {"paused_at", ANY, 0, NULL, 0},
     {"read_step.name", TEXT, 128, "charge", 0},
     {"read_step.key", TEXT, 256, NULL, 0},
     {"after_name", TEXT, 128, NULL, 0},
