@@ -145,11 +145,21 @@ static bool same(struct run *r, const char *what, struct buffer *texts) {
   return true;
 }
 
+/* A store that guesses can execute a submission and then discard it, which marks later runs as tied (order.h). */
+static void remove_tie_hints(struct buffer *dump) {
+  for (char *at = dump->ptr; dump->len && (at = strstr(at, " tied_runs="));) {
+    size_t len = 1 + strcspn(at + 1, " \n");
+    memmove(at, at + len, strlen(at + len) + 1);
+    dump->len -= len;
+  }
+}
+
 static bool same_dumps(struct run *r) {
   struct buffer dumps[TEST_STORES];
   for (int i = 0; i < stores; i++) {
     buffer_init(&dumps[i]);
     engine_dump(engine_of(r, i), &dumps[i]);
+    remove_tie_hints(&dumps[i]);
   }
   bool ok = same(r, "dump", dumps);
   for (int i = 0; i < stores; i++) buffer_fini(&dumps[i]);
