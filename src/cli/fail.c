@@ -88,8 +88,9 @@ static const char *hint_of(const struct cli *cli, const struct ff_error *error) 
            "its URL is correct";
   case FF_CODE_store_busy:
     if (cli->verb && strcmp(cli->verb->name, "move") == 0) return NULL;
-    return "another process owns this SQLite file and is not sharing it. Stop that process, or use "
-           "a different --url. Read-only commands such as get, list and wait still work";
+    return "this command can't share the SQLite file with its owner. Stop that process, or use a "
+           "different --url, such as the owner's HTTP address. Read-only commands such as get, "
+           "list and wait still work";
   case FF_CODE_store_read_only:
     return "the file is read-only. Check its permissions, and check that --url does not include "
            "?mode=ro";

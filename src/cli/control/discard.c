@@ -85,7 +85,9 @@ static int discard_matching(struct cli *cli, struct discard *d, bool dry_run) {
   if (code != CLI_OK) return code;
   print_count(cli, dry_run ? "selected" : "discarded", dry_run ? d->ids.count : d->discarded);
   if (d->started)
-    cli_note(cli, "ff: note: %zu skipped because they have started; stop them with `ff cancel`",
+    cli_note(cli,
+             "ff: note: %zu skipped because they have started or were retried; stop them with "
+             "`ff cancel`",
              d->started);
   if (d->dependent)
     cli_note(cli,

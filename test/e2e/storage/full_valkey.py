@@ -133,7 +133,7 @@ def a_dry_run_counts_what_discard_deletes(work: Path) -> None:
         for option, summary in ("--dry-run", "selected 2 runs\n"), ("--yes", "discarded 2 runs\n"):
             done = ff("--url", shop.server.origin, "discard", "--queue=crm", option)
             assert done.stdout == summary, done
-            assert "1 skipped because they have started;" in done.stderr, done
+            assert "1 skipped because they have started or" in done.stderr, done
             assert "1 not counted because they belong to another run" in done.stderr, done
 
 
