@@ -161,6 +161,7 @@ void openapi_worker_schemas(struct buffer *out) {
                                                                ",\"started\":" FLAG
                                                                ",\"stay\":" FLAG
                                                                ",\"confirmed\":" FLAG
+                                                               ",\"awaited\":" FLAG
                                                                ",\"steps\":" ARRAY(REF(
                                                                    "step")) ",\"used\":" COUNT
                                                                             ",\"budget\":" COUNT

@@ -338,6 +338,7 @@ static void write_result(struct buffer *out, int type, const struct command_resu
   write_flag(out, "started", r->started);
   write_flag(out, "stay", r->stay);
   write_flag(out, "confirmed", r->confirmed);
+  write_flag(out, "awaited", r->awaited);
   if (type == FF_command_type_deliver_cancel) write_steps(out, r->steps);
   if (type == FF_command_type_read_children) write_children(out, r->children);
   write_flag(out, "more", r->more);

@@ -299,6 +299,7 @@ struct command_result {
   bool started;   /* start_step: the worker may call the step's function */
   bool stay;      /* start_child: the worker may keep the lease while it waits for the group */
   bool confirmed; /* confirm_failures: the worker may deliver the failures */
+  bool awaited;   /* settle: a failure handler waits for the running steps, so don't abort them */
   bool more;      /* read_children: another page follows */
   bool paused;    /* the worker should release the run instead of starting its next step or child */
   uint8_t public_state; /* of the run after the command */

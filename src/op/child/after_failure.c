@@ -225,6 +225,27 @@ bool after_failure_is_delayed(const struct execution *x) {
          x->blocking_reason == FF_blocking_reason_waiting_for_delay;
 }
 
+enum ff_rc after_failure_awaits_steps(struct tx *tx, const struct execution *x, bool *awaits) {
+  enum { ANCESTORS_MAX = 16 }; /* each takes a round of loading */
+  *awaits = false;
+  if (x->terminal_outcome != FF_terminal_outcome_cancelled) return FF_OK;
+  for (int level = 0; x && x->terminal_outcome; level++) {
+    const struct execution *handler = NULL;
+    const struct registered_task *task = NULL;
+    enum ff_rc worst = after_failure_find(tx, x, &handler);
+    tx_note(unless_unreadable(task_find(tx, x->execution_kind, &task)), &worst);
+    struct execution parent = {.partition = x->partition, .id = x->parent_id};
+    x = NULL;
+    if (!uuid_is_nil(parent.id))
+      tx_note(unless_unreadable(tx_get_execution(tx, &parent, &x)), &worst);
+    TRY(worst);
+    bool is_immediate = task && task->immediate_after_failure;
+    *awaits = level == ANCESTORS_MAX || (handler && !handler->terminal_outcome && !is_immediate);
+    if (*awaits) break;
+  }
+  return FF_OK;
+}
+
 static enum ff_rc update_input(struct tx *tx, const struct execution *x,
                                struct execution *handler) {
   struct after_failure loaded = {.task = handler->execution_kind};

@@ -334,6 +334,7 @@ static enum ff_rc settle_run(struct command_call *c) {
   if (!is_earlier && !uuid_equal(x->lease_id, lease->lease_id)) return FF_OK;
   int64_t until = c->args->settle.final ? 0 : command_time_after(c->tx, lease->lease_ttl_ms);
   if (!is_earlier) TRY(warn_of_delayed_handler(c, x, until));
+  if (!is_earlier && until) TRY(after_failure_awaits_steps(c->tx, x, &c->result->awaited));
   return after_failure_settle(c->tx, x, lease->lease_epoch, until);
 }
 

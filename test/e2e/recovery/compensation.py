@@ -14,6 +14,7 @@ HOURLY = {"retries": 2, "backoff": {"type": "fixed", "delay_ms": HOUR_MS}}
 ERROR = {"type": "finish", "error": {"type": "Timeout"}}
 DONE, CANCELLED = {"type": "finish"}, {"type": "finish", "cancelled": "enough"}
 PAID = {"type": "wait", "name": "paid", "signal": "paid"}
+IMMEDIATE = {"after_failure": True, "immediate_after_failure": True}
 SETTLED = {"type": "settle", "final": True}
 
 
@@ -686,7 +687,29 @@ def force_overrides_the_limit_of_retries(server):
     assert bank.resume()["run"] == payment
 
 
+def a_handler_awaits_the_steps_of_a_cancelled_family(server):
+    def is_awaited(worker):
+        until(lambda: status(server, worker.run) == "cancelled")
+        return worker.do({"type": "settle"}).get("awaited", False)
+
+    for definition, expected in ({"after_failure": True}, True), ({}, False), (IMMEDIATE, False):
+        parent, middle, leaf = Shop(server, **definition), Shop(server), Shop(server)
+        parent.begin(child("middle", middle))
+        middle.resume(child("leaf", leaf))
+        leaf.resume()
+        assert "awaited" not in parent.do({"type": "settle"})
+        server.ok("POST", f"/v1/runs/{parent.run}/cancel", {})
+        assert [is_awaited(worker) for worker in (parent, middle, leaf)] == [expected] * 3, definition
+
+    parent, only_child = Shop(server, after_failure=True), Shop(server)
+    parent.begin(child("child", only_child))
+    only_child.resume()
+    server.ok("POST", f"/v1/runs/{only_child.run}/cancel", {})
+    assert not is_awaited(only_child), "the parent continues"
+
+
 ON_EVERY_STORE = [
+    a_handler_awaits_the_steps_of_a_cancelled_family,
     every_retry_redoes_undone_steps,
     an_incomplete_undo_blocks_the_retry,
     an_undone_child_stops_first_and_is_replaced,
