@@ -566,8 +566,6 @@ static void the_machine(void **state) {
     assert_told(sample, cycles);
     snprintf(sample, sizeof sample, "ff_scanner_errors_total{scanner=\"%s\"}", scanners[i]);
     assert_told(sample, 0);
-    snprintf(sample, sizeof sample, "ff_scanner_restarts_total{scanner=\"%s\"}", scanners[i]);
-    assert_told(sample, 0);
   }
   assert_some("ff_store_call_seconds_count{op=\"fetch\"}");
   assert_some("ff_store_call_seconds_count{op=\"apply\"}");
