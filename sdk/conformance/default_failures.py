@@ -1,9 +1,12 @@
 """The rules for runs that fail or are cancelled: withdrawn work stays withdrawn, and a retry skips no undone step."""
 
-from saga_play import BULK_RETRY, HOUR_MS, WAITS, Play, catch, effect, expect, row, signal, throw, undo
+import asyncio
+
+from saga_play import BULK_RETRY, HOUR_MS, WAITS, Play, catch, child, effect, expect, row, signal, throw, undo
 
 UNDOING = "undoing_"
 MAX_UNDO_BACKOFF_MS = 900_000
+ABORT_WAIT_S = 2.5  # longer than a worker waits for the result of its first settle command
 FAILING_ORDER = (effect("charge"), effect("ship", failures=1))
 
 
@@ -37,6 +40,22 @@ async def a_run_that_never_started_is_not_undone(play: Play) -> None:
     await play.post("cancel", {})
     await finish_handler(play, "cancelled")
     expect(play.ids("start"), ["undo alert"])
+
+
+@row("_all", prefix=UNDOING, each=("run", "child"))
+async def an_undo_follows_the_whole_call_of_a_cancelled(play: Play, caller: str) -> None:
+    """An aborted call could reach its provider after the undo."""
+    first = effect("charge") if caller == "run" else child("payment", effect("charge"))
+    refund = undo(first["id"], op=first["op"])
+    await play.submit(first, effect("ship"), holding=("charge",), undos=[refund])
+    await play.records("start", "charge")
+    await play.post("cancel", {})
+    await asyncio.sleep(ABORT_WAIT_S)
+    expect(play.ids("stop"), [])
+    play.release("charge")
+    await play.records("end", "charge")
+    await finish_handler(play, "cancelled")
+    expect(play.ids("end"), ["charge", f"undo {first['id']}"])
 
 
 @row("_all", prefix=UNDOING, moves_clock=True)

@@ -302,6 +302,9 @@ func (a *attempt) abandon() {
 	switch inv := a.inv; {
 	case a.isRunning && inv.isLost && a.op.isMarked:
 		a.cancelAfter(inv.worker.config.Grace)
+	case a.isRunning && inv.isLost && (inv.task.afterFailure != nil || inv.claim.Parent != ""):
+		a.cancelAfter(inv.worker.config.Grace)
+		inv.spareIfAwaited(a)
 	case a.isRunning && inv.sparesSteps && inv.outcome == OutcomeFailed:
 		a.cancelAfter(time.Until(inv.timeoutAt))
 	default:

@@ -11,13 +11,17 @@ import (
 	"time"
 )
 
-const lossReasonWait = 5 * time.Second
+const (
+	lossReasonWait  = 5 * time.Second
+	firstResultWait = 2 * time.Second // until steps are cancelled without knowing whether a handler awaits them
+)
 
 type lostLease struct {
 	isLost      bool
 	settleBy    time.Time // zero unless the server is waiting for the final report
 	unsaved     []runningStep
-	stopHolding func() // lets the run's retry start on this worker
+	spared      []*attempt // until the result of the first settle command
+	stopHolding func()     // lets the run's retry start on this worker
 	isTimedOut  atomic.Bool
 	reasonKnown chan struct{} // exists if the worker has to ask why the lease is gone
 }
@@ -110,7 +114,12 @@ func (inv *invocation) settle() {
 		cmd.Running = append(cmd.Running, a.runningStep())
 	}
 	cmd.Running = append(cmd.Running, inv.unsaved...)
-	inv.post(cmd, func(*commandResult) {})
+	inv.post(cmd, func(result *commandResult) {
+		if result.Awaited {
+			inv.spared = nil
+		}
+		inv.cancelSpared()
+	})
 	if cmd.Final {
 		inv.settleBy = time.Time{}
 		inv.worker.unsettled.Delete(inv)
@@ -118,6 +127,21 @@ func (inv *invocation) settle() {
 	} else {
 		time.AfterFunc(min(left, inv.worker.config.Lease/3), func() { inv.update(inv.settle) })
 	}
+}
+
+// spareIfAwaited lets the step continue if a failure handler waits for it, because a cancelled call could take effect
+// after the handler's undo.
+func (inv *invocation) spareIfAwaited(a *attempt) {
+	if inv.spared = append(inv.spared, a); len(inv.spared) == 1 {
+		time.AfterFunc(firstResultWait, func() { inv.update(inv.cancelSpared) })
+	}
+}
+
+func (inv *invocation) cancelSpared() {
+	for _, a := range inv.spared {
+		a.cancel(ErrInterrupted)
+	}
+	inv.spared = nil
 }
 
 // delayShutdown lets a stopping worker wait for the steps whose results a failure handler needs.

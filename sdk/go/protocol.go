@@ -266,6 +266,7 @@ type commandResult struct {
 	Stay            bool            `json:"stay"`
 	Paused          bool            `json:"paused"`
 	Confirmed       bool            `json:"confirmed"`
+	Awaited         bool            `json:"awaited"`
 	Started         bool            `json:"started"`
 	State           string          `json:"state"`
 	Action          string          `json:"action"`

@@ -687,7 +687,7 @@ def force_overrides_the_limit_of_retries(server):
     assert bank.resume()["run"] == payment
 
 
-def a_handler_awaits_the_steps_of_a_cancelled_family(server):
+def a_handler_awaits_the_steps_of_a_cancelled_family(server):  # WP-27
     def is_awaited(worker):
         until(lambda: status(server, worker.run) == "cancelled")
         return worker.do({"type": "settle"}).get("awaited", False)

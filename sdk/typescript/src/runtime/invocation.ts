@@ -34,6 +34,7 @@ import { RaceLosers } from "./race-losers.js";
 import { RecentEmits } from "./recent-emits.js";
 import { runningEntry, type RunningStep, type StepTracker } from "./running-steps.js";
 import { Handover, type ShutdownNotice } from "./shutdown.js";
+import { SparedCalls } from "./spared-calls.js";
 import type { Stragglers } from "./stragglers.js";
 import { clearTimeout, MAX_TIMER_MS, now, setImmediate, setTimeout } from "./timers.js";
 import { abortAndWatch } from "./watched-abort.js";
@@ -93,6 +94,7 @@ export class Invocation {
   /** The calls that have begun and whose outcomes the server doesn't have. */
   readonly unsaved = new Set<RunningStep>();
   abortedSteps?: AbortedSteps;
+  sparedCalls?: SparedCalls;
   /** The recorded calls outside steps, once the handler has made one. */
   calls?: { readonly inFlight: number; save(): boolean; discardCausesOf(error: unknown): void };
   /** The invocation only replays a history, and must send nothing. */
@@ -461,7 +463,9 @@ export class Invocation {
     this.outcome = outcome;
     this.cancellation?.stopGrace();
     for (const operation of this.pending) this.#close(operation, this.#abortDelayMs(operation));
-    if (outcome === "interrupted") this.mayHaveNoticedAbort ??= abortAndWatch(this.controller);
+    const abort = () => (this.mayHaveNoticedAbort ??= abortAndWatch(this.controller));
+    if (this.sparedCalls) this.sparedCalls.add(abort);
+    else if (outcome === "interrupted") abort();
     this.#ending?.timers.forEach(clearTimeout);
     clearTimeout(this.#suspendTimer);
     this.#onUnwound?.();
@@ -472,7 +476,7 @@ export class Invocation {
   /** Cleanup outlasts a lost lease, and the early report of a failure doesn't shorten the time of other steps. */
   #abortDelayMs({ isCleanup }: Operation): number {
     const { graceMs } = this.host.settings;
-    if (this.isLost && isCleanup) return graceMs;
+    if (this.isLost && (isCleanup || this.sparedCalls)) return graceMs;
     const isReportedEarly = this.outcome === "failed" && this.timeLeftMs <= 2 * REPORT_MARGIN_MS;
     return isReportedEarly ? Math.min(this.timeLeftMs, graceMs) : 0;
   }
@@ -492,6 +496,8 @@ export class Invocation {
     if (event && this.#earlySuspension) return void (this.#earlySuspension.loss = event);
     this.isLost = true;
     if (!this.outcome) {
+      const mayBeUndone = this.definition?.fields.after_failure ?? this.claim.parent;
+      if (mayBeUndone && this.host.onLeaseLost && this.running()) this.sparedCalls = new SparedCalls();
       this.stop("interrupted");
       this.host.forget(this);
     }

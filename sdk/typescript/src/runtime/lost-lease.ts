@@ -51,7 +51,10 @@ async function settle(run: Invocation, leaseMs: number): Promise<void> {
   const graceEndsAt = now() + run.host.settings.graceMs;
   for (let waitMs = FIRST_REPORT_MS; ; waitMs = Math.min(leaseMs / 3, graceEndsAt - now())) {
     const final = (await settlesWithin(over, waitMs)) || now() >= graceEndsAt;
-    const { warnings = [] } = await run.send("settle", { running: run.unsavedSteps(), final });
+    if (final) run.sparedCalls?.abort();
+    const { warnings = [], awaited } = await run.send("settle", { running: run.unsavedSteps(), final });
+    if (awaited) run.sparedCalls?.keep();
+    else run.sparedCalls?.abort();
     for (const one of warnings) run.host.hooks.warn(warningText(one, run.claim.run, run.claim.task));
     if (final) return;
   }

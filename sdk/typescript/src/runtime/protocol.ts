@@ -70,6 +70,7 @@ export interface CommandResult {
   started?: boolean;
   stay?: boolean;
   confirmed?: boolean;
+  awaited?: boolean;
   steps?: WireStep[];
   state?: string;
   action?: string;

@@ -138,7 +138,7 @@ export function planStep<T>(
         if (timeout) reject(timeout);
         else activity.outcome = "interrupted";
         resolve(undefined);
-        const mayHaveStoppedEarly = abortCall(step, controller, abortDelayMs, timeout);
+        const mayHaveStoppedEarly = abortCall(operation, step, controller, abortDelayMs, timeout);
         const isComplete = () => !timeout && !mayHaveStoppedEarly() && wantsLateResult(operation);
         const finishLate = async (getResult: () => Packed) => (isComplete() ? saveLate(getResult()) : undefined);
         void Promise.resolve().then(() => holdBackRetry(step, running.then(finishLate)));
@@ -163,9 +163,16 @@ export function planStep<T>(
   }
 
   /** Aborts the step's signal. The returned function reports whether the step's result may be partial because of that. */
-  function abortCall(step: StepArgument, controller: AbortController, delayMs: number, reason?: Error) {
+  function abortCall(
+    { isCleanup }: Operation,
+    step: StepArgument,
+    controller: AbortController,
+    delayMs: number,
+    reason?: Error,
+  ) {
     let mayHaveNoticed: (() => boolean) | undefined;
-    const abort = () => (mayHaveNoticed = abortAndWatch(controller, reason));
+    const abort = () => (mayHaveNoticed ??= abortAndWatch(controller, reason));
+    if (!isCleanup) run.sparedCalls?.add(abort);
     if (delayMs > 0) setTimeout(abort, Math.min(delayMs, MAX_TIMER_MS)).unref();
     else abort();
     return () =>

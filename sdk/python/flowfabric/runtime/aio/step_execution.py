@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 import inspect
+import time
 from typing import Any
 
 from ..._codec.lazy_values import consume_lazy
@@ -11,6 +12,8 @@ from ..._util.django_locale import bind_locale
 from ..execution.session import Session
 from ..execution.step_attempt import StepAttempt, StepCall
 from .event_loop import EventLoop
+
+POLL_S = 0.02
 
 
 class StepExecution:
@@ -42,6 +45,13 @@ class StepExecution:
             self._attempt.abandon()
         if delay_s > 0:
             self._loop.call_later(delay_s, self._cancel_coroutine)
+        else:
+            self._cancel_unless_undoable()
+
+    def _cancel_unless_undoable(self) -> None:
+        is_calling = self.operation.began and self._cancellable and not self._cancellable.done()
+        if is_calling and time.monotonic() < self._session.undoable_until:
+            self._loop.call_later(POLL_S, self._cancel_unless_undoable)
         else:
             self._cancel_coroutine()
 

@@ -59,6 +59,7 @@ class Session:
     write_log: Callable[[str], None] | None = None
     streams: Sequence[StreamItems] = ()  # one for each run, once the function has emitted an item
     steps_spared_until = 0.0  # an ending does not cancel the steps of other branches before this time
+    undoable_until = 0.0  # a cancelled call could take effect after the handler's undo, so coroutines run until then
 
     def __init__(
         self,

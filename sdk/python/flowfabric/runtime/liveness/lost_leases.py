@@ -14,12 +14,14 @@ from ..._transport.client import HungUp
 from ...errors import FlowFabricError
 from ..dispatch.job import Job
 from ..execution.session import Session
+from ..machine.history import Fields
 from ..machine.invocation import Invocation
 from ..protocol.link import Link
 
 log = logging.getLogger("flowfabric")
 
 POLL_S = 0.02
+FIRST_RESULT_WAIT_S = 2.0  # until steps are cancelled without knowing whether a handler awaits them
 REASON_WAIT_MS = 5000  # a local timer can expire before the server's
 AFTER_ALL_STEPS = 2**31 - 1
 TIME_LIMITS = {"timeout_retrying": "timeout", "timeout": "timeout", "deadline": "deadline"}  # by reason
@@ -44,7 +46,12 @@ class Settlement:
             if self.is_final or now >= self._due:
                 self._due = now + self._interval_s
                 fields = {"running": [*run.unsaved.values()], "final": self.is_final}
-                run.send_command("settle", fields, run.log_warnings)
+                run.send_command("settle", fields, self._receive_result)
+
+    def _receive_result(self, result: Fields) -> None:
+        self._run.log_warnings(result)
+        if self._job and self._job.undoable_until:
+            self._job.undoable_until = self._deadline if result.get("awaited") else 0.0
 
     def warn_if_abandoned(self) -> None:
         run = self._run
@@ -83,6 +90,8 @@ class LostLeases:
         if run.open_histories:
             with self._lock:
                 self._writing.add(run)
+        if job and run.is_lost and (job.definition.failure_handler or "parent" in run.claim):
+            job.undoable_until = time.monotonic() + min(FIRST_RESULT_WAIT_S, run.host.grace_s)
         if run.loss_reason is not None:
             report_timeout(run, run.loss_reason)
         elif job and job.timeout_ms():
