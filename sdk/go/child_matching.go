@@ -114,11 +114,12 @@ func (inv *invocation) compareDigests(g *childGroup) (size int, hasChanged bool)
 }
 
 func sizeInDigest(digest string) int {
-	text, _, hasSize := strings.Cut(digest[strings.LastIndex(digest, ":")+1:], ".")
-	if size, err := strconv.Atoi(text); hasSize && err == nil {
-		return size
+	parts := strings.Split(digest, ":")
+	if len(parts) < 3 {
+		return 0
 	}
-	return 0
+	size, _ := strconv.Atoi(parts[len(parts)-2])
+	return size
 }
 
 // addStartedKeys lets a check, which can't read the children, use all their steps.
@@ -193,7 +194,8 @@ func (g *childGroup) matchByInput(inv *invocation, started []startedChild, size 
 	}
 	g.assignUnusedKeys(inv, started)
 	if len(unmatched) > 0 || !slices.Equal(g.keys, indexKeys) {
-		g.digest = fmt.Sprintf("%s%d.moved", g.digest[:strings.LastIndex(g.digest, ":")+1], cmp.Or(size, len(g.items)))
+		keyID, _, _ := strings.Cut(g.digest, ":")
+		g.digest = fmt.Sprintf("%s:%d:moved", keyID, cmp.Or(size, len(g.items)))
 	}
 	clear(g.commands)
 	for i, item := range g.items {

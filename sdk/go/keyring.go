@@ -225,9 +225,9 @@ func (r keyring) keyIDOf(stored []byte) string {
 // inputsDigest is keyed if values are encrypted, because a plain hash would let a reader confirm a guess.
 func (r keyring) inputsDigest(runID string, size int, hash []byte) string {
 	if r.encrypts {
-		return fmt.Sprintf("%s:%d.%.16s", r.keys[0].id, size, r.keys[0].digest(runID+"\x00"+hex.EncodeToString(hash)))
+		return fmt.Sprintf("%s:%d:%.16s", r.keys[0].id, size, r.keys[0].digest(runID+"\x00"+hex.EncodeToString(hash)))
 	}
-	return fmt.Sprintf(":%d.%x", size, hash[:8])
+	return fmt.Sprintf(":%d:%x", size, hash[:8])
 }
 
 // readKeyID returns an empty string unless this is the header of an envelope.

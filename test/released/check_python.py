@@ -4,7 +4,8 @@
 usage: check_python.py RELEASE KIND
   api          the current SDK has every documented class, member and parameter of the released one
   examples     the released examples pass their released tests on the current SDK
-  old_sdk      the released SDK passes its examples and conformance scenarios against the current server
+  old_sdk      the released SDK passes its examples and conformance scenarios against the current server, and
+               finishes a fan-out that the current SDK started
   in_flight_sqlite, in_flight_postgres, in_flight_valkey, in_flight_sharded
                the current server and SDK finish the runs that the release left unfinished (in_flight.py)
   unraised_FORMAT_STORE
@@ -91,6 +92,8 @@ def examples(release, work):
 def old_sdk(release, work):
     sdk = released_sdk(release, work)
     run_examples(sdk, sdk, work)
+    for phase, version in ("start", CURRENT_SDK), ("finish", sdk):
+        python(version, check.HERE / "mixed_fan_out.py", phase, cwd=work)
     suite = work / "sdk/conformance"
     (work / "test").symlink_to(check.HERE.parent)  # the suite imports test/servers
     runner, driver = suite / "run.py", [sys.executable, suite / "driver.py"]

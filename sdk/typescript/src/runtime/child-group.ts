@@ -95,7 +95,7 @@ export class ChildGroup {
     const step = this.run.history.steps.get(stepId({ name: this.group.name, key }));
     if (step?.kind !== "child" || step.state === "absent" || (index > 0 && !step.inputs_digest)) return;
     this.#saved.set(index, step.inputs_digest);
-    this.#originalSize ||= Number(/:(\d+)\.\w+$/.exec(step.inputs_digest ?? "")?.[1] ?? 0);
+    this.#originalSize ||= Number(/:(\d+):\w+$/.exec(step.inputs_digest ?? "")?.[1] ?? 0);
   }
 
   /**
@@ -121,7 +121,7 @@ export class ChildGroup {
   /** A child with a new input may have started after the retry. Replacing it too could repeat in every replay. */
   #hasCompletedBeforeRetry({ key }: StartedChild, hasCleared: boolean): boolean {
     const { state, inputs_digest } = this.run.history.step(this.group.name, key);
-    return !!this.run.claim.retried && state === "completed" && (hasCleared || !inputs_digest?.endsWith(".moved"));
+    return !!this.run.claim.retried && state === "completed" && (hasCleared || !inputs_digest?.endsWith(":moved"));
   }
 
   async #match(operation: Operation): Promise<void> {
@@ -139,7 +139,7 @@ export class ChildGroup {
     const assigned = indexes.map((index) => index ?? takeUnused());
     const isUnchanged = omitted.length === 0 && assigned.every((index, item) => index === item);
     if (!isUnchanged || [...this.#saved.values()].some((digest) => digest !== this.#digest)) {
-      this.#digestToSend = this.#digest.replace(/\d+\.\w+$/, `${this.#originalSize || children.length}.moved`);
+      this.#digestToSend = this.#digest.replace(/\d+:\w+$/, `${this.#originalSize || children.length}:moved`);
     }
     this.#itemKeys = assigned.map((index) => this.#keyOf(index));
     this.#requests = new Map(this.items.map((item, at) => [this.#itemKeys[at]!, item]));
@@ -232,5 +232,5 @@ function digestOf({ claim, host }: Invocation, items: ChildRequest[]): string {
   for (const [, json = "null"] of items) hash.update(`${json}\n`);
   const plain = hash.digest("hex");
   const [keyId, digest] = host.keys.encrypts ? host.keys.keyedDigest(`${claim.run}\0${plain}`) : ["", plain];
-  return `${keyId}:${items.length}.${digest.slice(0, 16)}`;
+  return `${keyId}:${items.length}:${digest.slice(0, 16)}`;
 }

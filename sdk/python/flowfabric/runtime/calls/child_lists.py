@@ -79,7 +79,7 @@ class ChildList:
         self._scope = scope
         self._calls = calls
         self._prefix, self._hash = digest_inputs(self._run, calls)
-        self.digest = f"{self._prefix}:{len(calls)}.{self._hash}"
+        self.digest = f"{self._prefix}:{len(calls)}:{self._hash}"
         self.keys = [child_key(session, name, scope, key) if scope else key for key in map(str, range(len(calls)))]
         self.omitted: dict[str, StartedChild] = {}
         self._index_keys = self.keys
@@ -120,7 +120,7 @@ class ChildList:
             new, omitted = new[len(omitted) :], omitted[len(new) :]
         places.update(zip(new, itertools.count(len(started))))
         if omitted or set(digests) - {self.digest} or any(item != index for item, index in places.items()):
-            self.digest = f"{self._prefix}:{size}.moved"
+            self.digest = f"{self._prefix}:{size}:moved"
         self.keys = [self._key(places[item]) for item in range(len(self._calls))]
         self.omitted = {self._key(i): started[i] for i in omitted if self._step(i) or started[i].input is not None}
 
@@ -196,8 +196,8 @@ def canonical(text: str) -> str:
 
 
 def size_in(digest: str) -> int:
-    size, separator, _ = digest.rpartition(":")[2].partition(".")
-    return int(size) if separator else 0
+    _, separator, size = digest.rpartition(":")[0].rpartition(":")
+    return int(size) if separator and size.isdecimal() else 0
 
 
 def digest_inputs(run: Invocation, calls: Sequence[Call[Any]]) -> tuple[str, str]:
