@@ -188,7 +188,7 @@ func (r *Run[Out]) answer(ctx context.Context, name string, reject bool, o Answe
 }
 
 // Cancel ends the run and its attached children at once, and cancels the contexts of their functions. No cleanup step
-// runs.
+// runs, but a failure handler does. In that case, running steps first get the worker's Grace to finish.
 func (r *Run[Out]) Cancel(ctx context.Context, reason string) error {
 	return r.cancel(ctx, reason, false)
 }

@@ -296,8 +296,9 @@ class Run[R]:
     def cancel(self, reason: str = "", *, ask: bool = False) -> None:
         """Cancel the run and its unfinished child runs.
 
-        A synchronous step that is in progress runs to its end, and its result is saved. With `ask`, a step that
-        outlasts the worker's `grace` raises `CancelRequested` instead, and its result is dropped.
+        A synchronous step that is in progress runs to its end, and its result is saved. An async step is
+        cancelled, but first gets the worker's `grace` to finish if a failure handler follows. With `ask`, a step that
+        outlasts `grace` raises `CancelRequested` instead, and its result is dropped.
 
         Cancelling also dismisses the run, so a retry needs `force`. A run that has already failed or timed out keeps
         its status, and is only dismissed.

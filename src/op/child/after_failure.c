@@ -229,18 +229,17 @@ enum ff_rc after_failure_awaits_steps(struct tx *tx, const struct execution *x, 
   enum { ANCESTORS_MAX = 16 }; /* each takes a round of loading */
   *awaits = false;
   if (x->terminal_outcome != FF_terminal_outcome_cancelled) return FF_OK;
-  for (int level = 0; x && x->terminal_outcome; level++) {
-    const struct execution *handler = NULL;
+  /* An unfinished ancestor counts, because the cancellation of its child usually fails it. */
+  for (int level = 0; x && x->terminal_outcome != FF_terminal_outcome_success; level++) {
     const struct registered_task *task = NULL;
-    enum ff_rc worst = after_failure_find(tx, x, &handler);
-    tx_note(unless_unreadable(task_find(tx, x->execution_kind, &task)), &worst);
+    enum ff_rc worst = unless_unreadable(task_find(tx, x->execution_kind, &task));
     struct execution parent = {.partition = x->partition, .id = x->parent_id};
     x = NULL;
     if (!uuid_is_nil(parent.id))
       tx_note(unless_unreadable(tx_get_execution(tx, &parent, &x)), &worst);
     TRY(worst);
-    bool is_immediate = task && task->immediate_after_failure;
-    *awaits = level == ANCESTORS_MAX || (handler && !handler->terminal_outcome && !is_immediate);
+    bool has_handler = task && task->after_failure && !task->immediate_after_failure;
+    *awaits = has_handler || level == ANCESTORS_MAX;
     if (*awaits) break;
   }
   return FF_OK;

@@ -43,7 +43,7 @@ enum ff_rc after_failure_find_run(struct tx *, const struct execution *handler, 
                                   const struct execution **, struct ff_error *) MUST_USE;
 /* Whether this run is a handler that has not started because steps of its failed run may be running. */
 bool after_failure_is_delayed(const struct execution *);
-/* Whether the run is cancelled, and an unfinished handler of it or of an ancestor may undo its steps. A call that was
+/* Whether the run is cancelled, and its handler or that of an ancestor may undo its steps. A call that was
  * aborted could still take effect after that undo. A handler that starts at once doesn't count. */
 enum ff_rc after_failure_awaits_steps(struct tx *, const struct execution *, bool *) MUST_USE;
 /* Sets a lease's time, where 0 means that no step is running, and updates a handler that has not started. */

@@ -705,7 +705,7 @@ def a_handler_awaits_the_steps_of_a_cancelled_family(server):  # WP-27
     parent.begin(child("child", only_child))
     only_child.resume()
     server.ok("POST", f"/v1/runs/{only_child.run}/cancel", {})
-    assert not is_awaited(only_child), "the parent continues"
+    assert is_awaited(only_child), "the parent may fail next"
 
 
 ON_EVERY_STORE = [

@@ -199,7 +199,8 @@ export class Run<out Result = unknown, Signals = AnySignals, out Event = unknown
 
   /**
    * Cancels the run. With `ask`, its handler receives `CancelRequested` and can clean up first. Cancelling also
-   * dismisses the run, even if it has already failed, so `retry` then needs `force`.
+   * dismisses the run, even if it has already failed, so `retry` then needs `force`. If a failure handler follows,
+   * running steps get the worker's `grace` to finish before their signals are aborted.
    */
   async cancel(reason?: string, options: { ask?: boolean } = {}): Promise<void> {
     await this.#connection.post(await this.#path("/cancel"), { reason, ...options }).catch(async (error: unknown) => {
