@@ -64,8 +64,9 @@ static void get_sql(const char *schema, enum record_kind kind, const char *lock,
   buffer_append_c(out, " WITH ORDINALITY AS k(");
   key_names(out, kind);
   buffer_append_c(out, ",ord) JOIN ");
-  if (postgres_has_full_index(kind) && kind != RECORD_KIND_event) {
-    INVARIANT(kind != RECORD_KIND_named_limit); /* its stripes would be missing */
+  /* A plain join reads the whole index of a table that ANALYZE has found empty, including its dead
+   * entries. Events and limits are read from more than one table, so they can't use the lookup. */
+  if (kind != RECORD_KIND_event && kind != RECORD_KIND_named_limit) {
     buffer_append_c(out, "LATERAL (SELECT t.*");
     postgres_key_lookup(schema, kind, out);
     buffer_printf(out, "%s) t ON true ORDER BY k.ord", lock);

@@ -328,6 +328,7 @@ def submissions_cost_the_same(deployment, worker):
         application.sql("BEGIN; SAVEPOINT inner_block; SELECT flowfabric.submit('job', lane => 'job')")
         usual = buffers_of(deployment.postgres, submit_in_sql)
         submit_in_sql(5000)
+        deployment.postgres.sql("ANALYZE flowfabric.submission")  # the planner now expects an empty table
         assert_flat_cost(deployment.postgres, submit_in_sql, usual)
         application.sql("COMMIT")
         complete_ready_jobs(worker, 1)
