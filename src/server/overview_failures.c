@@ -95,6 +95,13 @@ static bool read_page(struct overview_parts *p, struct ff_count_runs_args args, 
   return true;
 }
 
+static int64_t newest_failure(const struct tally *t) {
+  int64_t newest = 0;
+  for (uint32_t i = 0; i < t->groups.count; i++)
+    if (t->groups.items[i].latest_at > newest) newest = t->groups.items[i].latest_at;
+  return newest;
+}
+
 /* Reads the next page after the head, whose cursor shows that there is one. */
 static bool continue_pass(struct overview_parts *p, struct ff_count_runs_args args,
                           struct outcome_count *c, struct tally *head) {
@@ -108,10 +115,12 @@ static bool continue_pass(struct overview_parts *p, struct ff_count_runs_args ar
     replace_tally(&c->previous, c->pass);
     c->pass = NULL;
   }
+  /* A failure that is newer than the previous pass can leave the head before the next pass starts. */
+  bool is_partial = !c->previous || newest_failure(head) > newest_failure(c->previous);
   merge_tally(head, c->pass);
   merge_tally(head, c->previous);
-  for (uint32_t i = 0; i < head->groups.count; i++) head->groups.items[i].more = !c->previous;
-  head->omits_causes |= !c->previous;
+  for (uint32_t i = 0; i < head->groups.count; i++) head->groups.items[i].more = is_partial;
+  head->omits_causes |= is_partial;
   return true;
 }
 

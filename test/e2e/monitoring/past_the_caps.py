@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import json
+import time
 from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
@@ -106,6 +107,21 @@ def small_incident(server: Server) -> None:
     until(lambda: causes(server, worker.name) == {"KeyError": 3, "ConnectionError": 1501})
     on_pipe(server, "dismiss", "--task", worker.name, "--error-type", "ConnectionError", "--yes")
     until(lambda: causes(server, worker.name) == {"KeyError": 3})
+
+
+def second_flood(server: Server) -> None:
+    """The complete counts of the first flood don't make those of the second one exact."""
+    worker, expected = Worker(server), {}
+    for flood in "OSError", "TimeoutError":
+        finish_all(worker, 1501, final=True, error=error(flood))
+        expected[flood] = 1501
+        time.sleep(1.1)  # the server reuses an overview for a second
+        deadline = time.monotonic() + 120
+        while (exact := causes(server, worker.name)) != expected:
+            assert time.monotonic() < deadline, exact
+            assert exact.get(flood, 1501) == 1501, exact
+            time.sleep(0.05)
+    on_pipe(server, "dismiss", "--task", worker.name, "--yes")
 
 
 def many_causes(server: Server) -> None:
@@ -334,7 +350,7 @@ if __name__ == "__main__":
     cases = [search, lost_worker, small_incident, many_causes, flow_statuses, unfinished_runs, limits, completed_runs]
     cases += [id_prefix, approvals]
     sqlite_cases = [budgets, shared_key, event_readers, expired_key, position_in_queue, dependencies, audit_entries]
-    sqlite_cases += [waiting_steps]
+    sqlite_cases += [waiting_steps, second_flood]
     for store in ("sqlite", "postgres", "valkey", "shards"):
         with store_of(store) as store_url, serving(store_url, FF_DEV_MODE="1") as started:
             print(store, flush=True)
