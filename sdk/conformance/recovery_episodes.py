@@ -218,10 +218,13 @@ class Operator:
                 options["force"] = True
             else:
                 await self._repair_handler()
-        preview = await self._try(self._id, "retry", options | {"dry_run": True})
+        # Replacing a child whose own handler has failed needs force.
+        handlers = (run for run in self._family if is_handler(run) and run["parent"] != self._id)
+        force = {"force": True} if any(run["status"] != "completed" for run in handlers) else {}
+        preview = await self._try(self._id, "retry", options | force | {"dry_run": True})
         if preview is None:  # the run never reached from_step
             kind, options = "plain", {}
-            preview = await self._stage.request(f"runs/{self._id}/retry", options | {"dry_run": True})
+            preview = await self._stage.request(f"runs/{self._id}/retry", options | force | {"dry_run": True})
         if advice := {name: preview[name] for name in ("from_step", "from_key", "fresh") if name in preview}:
             kind, options = "suggested", advice
         if "from_step" in options and any(node["op"] == "children" for node in self.program.body[0]["undos"]):
@@ -229,7 +232,7 @@ class Operator:
         if "fresh" in options and self._unsuccessful_handler():
             self._note("abandon", "")
         self.counts[f"{kind} retries"] += 1
-        return options
+        return options | force
 
     async def _retry(self, options: dict[str, object]) -> None:
         stale = self._handler()

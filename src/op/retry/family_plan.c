@@ -25,7 +25,7 @@ struct planner {
   uint32_t run_count, step_count;
   bool redoes_step;
   const struct execution *blocked_child;
-  const struct execution *child_awaiting_handler;
+  const struct planned_run *child_awaiting_handler; /* a replaced child, if there is one */
 };
 
 /* ---- outcomes ---- */
@@ -226,9 +226,12 @@ static enum ff_rc plan_child(struct planner *p, struct planned_run *run) {
   if (rc == FF_MISS) return rc;
   run->reason = rc == FF_UNREADABLE ? TEXT_LIT("a record of the run is corrupt")
                                     : arena_text(tx_arena(p->tx), ff_text(why.detail));
+  if (ff_error_context_get(&why, "handler")) {
+    if (request.args.fresh || !p->child_awaiting_handler) p->child_awaiting_handler = run;
+    if (request.args.fresh) return FF_OK;
+  }
   /* The parent only waits for a child that has already been retried. */
   if (run_is_unsuccessful(run->x)) p->blocked_child = run->x;
-  if (ff_error_context_get(&why, "handler")) p->child_awaiting_handler = run->x;
   return FF_OK;
 }
 
@@ -250,15 +253,24 @@ static void check_blocked_child(struct planner *p) {
                              "an undone step would repeat while child run %s is blocked", id.text));
 }
 
-/* The parent would only fail again, after the bulk retry has reported it and its children as retried. */
-static void check_child_handlers(struct planner *p) {
-  struct ff_id id;
-  if (!p->child_awaiting_handler) return;
-  exec_id_format_plain(execution_id_of(p->child_awaiting_handler), &id);
-  report_hazard(
-      p, "handler", false,
-      arena_printf(tx_arena(p->tx), "the after_failure handler of child run %s must complete first",
-                   id.text));
+/* A resumed child checks its own handler, so the parent would only fail again after a bulk retry has reported it as
+ * retried. Nothing stops the replacement of a child, so any retry that replaces it is rejected here. */
+static enum ff_rc check_child_handlers(struct planner *p, struct ff_error *e) {
+  const struct planned_run *child = p->child_awaiting_handler;
+  struct ff_id id, handler;
+  if (!child) return FF_OK;
+  exec_id_format_plain(execution_id_of(child->x), &id);
+  struct ff_str problem = arena_printf(
+      tx_arena(p->tx), "the after_failure handler of child run %s must complete first", id.text);
+  report_hazard(p, "handler", false, problem);
+  if (p->is_bulk || !child->plan.request.args.fresh) return FF_OK;
+  exec_id_format_plain((struct exec_id){child->x->partition, child->x->after_failure_id}, &handler);
+  bool is_unfinished = child->plan.phase.handler == HANDLER_PHASE_UNFINISHED;
+  enum ff_rc rc = error_set(e, FF_CODE_replay_not_allowed, TEXT_FMT "; %s run %s%s",
+                            TEXT_ARG(problem), is_unfinished ? "wait for" : "retry", handler.text,
+                            is_unfinished ? "" : ", or undo its steps yourself and use force");
+  error_context(e, "handler", "%s", handler.text);
+  return rc;
 }
 
 /* The retry would keep the result of a step that may have been undone. */
@@ -298,7 +310,7 @@ static enum ff_rc plan_family(struct planner *p, struct ff_error *e) {
     if (run_is_unsuccessful(run->x)) check_times(p, run->x);
   add_root_warnings(p);
   check_blocked_child(p);
-  check_child_handlers(p);
+  TRY(check_child_handlers(p, e));
   for (const struct planned_run *run = &p->out->root; run; run = run->next)
     check_kept_steps(p, run);
   return FF_OK;

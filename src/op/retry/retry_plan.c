@@ -496,7 +496,8 @@ enum ff_rc retry_plan_make(struct tx *tx, const struct execution *x,
   struct step_list records = recorded_calls_remove(tx_arena(tx), &p->steps);
   p->retry_mode = mode_after_retry(&p->request);
   if (is_retried && request->by_parent) TRY(check_child_dismissal(tx, x, p, e));
-  if (is_retried) TRY(check_handler(tx, x, p, e));
+  /* The handler of a replaced child could undo the work of the new child. */
+  if (x->lifecycle_phase == FF_lifecycle_phase_terminal) TRY(check_handler(tx, x, p, e));
   p->fates = arena_zalloc(tx_arena(tx), p->steps.count + records.count + 1);
   if (a->fresh) memset(p->fates, STEP_REPEATED, p->steps.count);
   if (!a->fresh && !a->keep) {

@@ -114,6 +114,26 @@ def a_bulk_retry_waits_for_the_handlers_of_children(server):
     assert invoice.resume(DONE)["run"] == failed_child
 
 
+def an_undone_child_is_replaced_only_after_its_own_handler(server):
+    shop, parts = NewShop(server), NewShop(server)
+    run = shop.begin(child("parcel", parts))
+    failed_child = parts.resume(save("label"), *FAILS)["run"]
+    shop.do(raised("parcel"))
+    shop.handle(undo_all("parcel"), save("refund"), DONE)
+    parts.handle(undo_all("label"))
+    assert "handlers must complete first" in server.ff("retry", "--task", shop.name, "--yes").stderr
+    for flags in (), ("--force",), ("--fresh",):
+        assert "must complete first; wait for run" in server.ff("retry", run, *flags).stderr
+    parts.do(fail("refund"), raised("refund"))
+    assert "must complete first; retry run" in server.ff("retry", run).stderr
+    assert retry(server, run, force=True, dry_run=True)["outcome"] == "retry"
+    retry(server, parts.run)
+    parts.handle(undo_all("label"), save("refund"), DONE)
+    retry(server, run)
+    shop.resume(child("parcel", parts))
+    assert parts.resume(DONE)["run"] != failed_child
+
+
 def invalid_names_are_rejected(server):
     shop, many = NewShop(server), [f"step {i}" for i in range(31)]
     shop.begin(*FAILS)
@@ -268,6 +288,7 @@ ON_EVERY_STORE = [
 WITH_TEST_CLOCK = [
     a_child_may_depend_on_any_undone_key,
     a_bulk_retry_waits_for_the_handlers_of_children,
+    an_undone_child_is_replaced_only_after_its_own_handler,
     invalid_names_are_rejected,
     a_delayed_handler_names_the_step,
     an_incomplete_undo_is_retained,
