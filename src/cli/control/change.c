@@ -215,8 +215,20 @@ static void show_chosen(struct change *change, const struct ff_execution *e) {
   else cli_list_item(list_of(change), cli_described("query_executions", "executions"), e);
 }
 
+bool cli_is_handler_task(struct ff_str task) {
+  struct ff_str suffix = TEXT_LIT(".after_failure");
+  return task.len > suffix.len &&
+         text_equal(text_of(task.ptr + task.len - suffix.len, suffix.len), suffix);
+}
+
 static bool collect(void *user, const struct ff_execution *execution) {
   struct change *change = user;
+  /* Handlers share their task's queue, and cancelling a handler leaves the failed run's effects in place. */
+  if (change->apply == apply_cancel && !(change->selection.given & 1U << CLI_SELECT_KIND) &&
+      cli_is_handler_task(execution->execution_kind)) {
+    change->spared_handlers++;
+    return true;
+  }
   if (change->dry_run && !change->previews) show_chosen(change, execution);
   if (change->count_selected) change->count_selected(change, execution);
   add_id(change, execution->execution_id.text, (struct seen_run){execution->completed_at});
@@ -475,15 +487,20 @@ static int change_open(struct change *change) {
   if (filter) {
     change->selection.args.with_details |= change->dry_run && change->cli->format == CLI_TABLE;
     int code = cli_select(change->cli, &change->selection, INT64_MAX, collect, change, NULL);
+    if (code == CLI_OK && change->spared_handlers)
+      cli_note(change->cli,
+               "ff: note: %zu failure handler%s skipped; to cancel handlers, pass their IDs or "
+               "--task NAME.after_failure",
+               change->spared_handlers, change->spared_handlers == 1 ? "" : "s");
     if (code == CLI_OK) code = confirm_found(change);
     if (code != CLI_OK) return code;
   }
-  if (!change->count) {
+  if (!change->count && !change->spared_handlers) {
     char url[4200];
     cli_note(change->cli, "ff: note: no matching runs in %s",
              cli_url_shown(change->cli, url, sizeof(url)));
-    return CLI_OK;
   }
+  if (!change->count) return CLI_OK;
   if (!change->dry_run || change->previews) apply_all(change);
   else if (!filter) show_ids(change);
   say_how_many(change);
@@ -628,7 +645,8 @@ const struct cli_verb cli_verb_cancel = {
     .notes =
         "Cancelling a run twice is harmless. The run of a registered task is also\n"
         "dismissed, even if it has already failed. See `ff help dismiss`. Without\n"
-        "--status, a filter selects only unfinished runs.\n"
+        "--status, a filter selects only unfinished runs. It skips failure handlers\n"
+        "unless you pass --task NAME.after_failure, so that their undos still run.\n"
         "\n"
         "With --ask, the run's next step reports the cancellation, so the task can run\n"
         "cleanup steps before it stops. See `ff help step`." BULK_NOTES,

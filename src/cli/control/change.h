@@ -63,6 +63,7 @@ struct change {
   int64_t named_at;             /* the store's time when the user gave the IDs; 0 = unknown */
   struct ff_id current[CALLERS_MAX]; /* the runs that are being changed, by index modulo CALLERS_MAX */
   size_t changed, passed, moved;
+  size_t spared_handlers;  /* failure handlers that the filter of `ff cancel` matched */
   atomic_size_t unchanged; /* runs that `apply` skipped without an error */
   int code;                /* the exit status of the first failure */
   pthread_mutex_t lock;
@@ -75,6 +76,7 @@ struct change {
 
 /* Parses the arguments and runs the command. A filter without --state or --status selects `states`. */
 int cli_change_run(struct change *, const char *states, int argc, char **argv);
+bool cli_is_handler_task(struct ff_str task);
 /* The ID of the run for which `apply` was called. */
 const char *cli_change_id(const struct change *, size_t index);
 /* The latest time at which the run can have finished if it is still as the user saw it. 0 = unknown. */

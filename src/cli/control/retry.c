@@ -66,12 +66,6 @@ static struct selected_run get_run(const struct retry *retry, size_t index) {
   return run;
 }
 
-static bool is_handler_task(struct ff_str task) {
-  struct ff_str suffix = TEXT_LIT(".after_failure");
-  return task.len > suffix.len &&
-         text_equal(text_of(task.ptr + task.len - suffix.len, suffix.len), suffix);
-}
-
 static void count_selected(struct change *change, const struct ff_execution *execution) {
   struct retry *retry = change->own;
   const struct ff_run_details *run = change->selection.details;
@@ -80,7 +74,7 @@ static void count_selected(struct change *change, const struct ff_execution *exe
   struct selected_run selected;
   memset(&selected, 0, sizeof selected); /* the padding is written to a file too */
   selected.status = status;
-  selected.is_handler = is_handler_task(execution->execution_kind);
+  selected.is_handler = cli_is_handler_task(execution->execution_kind);
   cli_spool_append(&retry->runs, &selected);
   if (reason) retry->dismissed[reason]++;
   else retry->selected[status]++;

@@ -134,6 +134,24 @@ def an_undone_child_is_replaced_only_after_its_own_handler(server):
     assert parts.resume(DONE)["run"] != failed_child
 
 
+def a_bulk_cancel_skips_handlers_unless_it_names_their_task(server):
+    shop = NewShop(server)
+    shop.registration["tasks"][-1]["queue"] = shop.name
+    shop.register()
+    for _ in range(2):
+        shop.begin(save("charge"), *FAILS)
+    first, second = (run["id"] for run in server.ok("GET", f"/v1/runs?task={shop.handler}")["runs"])
+    server.submit(shop.name)
+    for flag, cancelled, skipped in ("--dry-run", 1, 2), ("--yes", 1, 2), ("--yes", 0, 3):
+        done = server.ff("cancel", "--queue", shop.name, flag)
+        assert (done.returncode, len(done.stdout.splitlines())) == (0, cancelled), done
+        assert f"{skipped} failure handlers skipped" in done.stderr, done
+    for handler, selector in (first, [first]), (second, ["--task", shop.handler, "--yes"]):
+        assert get(server, handler)["status"] == "queued"
+        server.ff("cancel", *selector)
+        assert get(server, handler)["status"] == "cancelled"
+
+
 def invalid_names_are_rejected(server):
     shop, many = NewShop(server), [f"step {i}" for i in range(31)]
     shop.begin(*FAILS)
@@ -289,6 +307,7 @@ WITH_TEST_CLOCK = [
     a_child_may_depend_on_any_undone_key,
     a_bulk_retry_waits_for_the_handlers_of_children,
     an_undone_child_is_replaced_only_after_its_own_handler,
+    a_bulk_cancel_skips_handlers_unless_it_names_their_task,
     invalid_names_are_rejected,
     a_delayed_handler_names_the_step,
     an_incomplete_undo_is_retained,
