@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -57,26 +58,51 @@ func ExampleStep() {
 	// Output: ask for another card <nil>
 }
 
+// provider is a fake booking API. If it has an error, Book returns that error after it has made the booking.
+type provider struct {
+	name      string
+	err       error
+	cancelled chan string
+	bookings  sync.Map // by reference
+}
+
+func (p *provider) Book(_ context.Context, city, reference, _ string) error {
+	p.bookings.Store(reference, city)
+	return p.err
+}
+
+func (p *provider) Cancel(_ context.Context, reference string) error {
+	if city, ok := p.bookings.LoadAndDelete(reference); ok {
+		p.cancelled <- fmt.Sprint(p.name, " ", city)
+	}
+	return nil
+}
+
 func ExampleUndoes() {
-	cancelled := make(chan string)
-	bookHotel := func(context.Context) (string, error) { return "booking-7", nil }
-	bookFlight := func(context.Context) error { return flowfabric.NonRetryable(errors.New("sold out")) }
-	cancelHotel := func(_ context.Context, id string) error { cancelled <- id; return nil }
+	cancelled, errLost := make(chan string), flowfabric.NonRetryable(errors.New("the response was lost"))
+	hotels := &provider{name: "the hotel in", cancelled: cancelled}
+	flights := &provider{name: "the flight to", cancelled: cancelled, err: errLost}
 
 	forHours := &flowfabric.TaskOptions{Retries: 30, Backoff: flowfabric.Backoff{Max: 15 * time.Minute}}
 	trip := flowfabric.NewJob("trip", forHours, func(ctx context.Context, city string) error {
-		if _, err := flowfabric.Step(ctx, "book hotel", bookHotel); err != nil {
+		reference := flowfabric.CurrentRun(ctx).ID
+		if err := flowfabric.Do(ctx, "book hotel", func(ctx context.Context) error {
+			return hotels.Book(ctx, city, reference, flowfabric.CurrentStep(ctx).IdempotencyKey)
+		}); err != nil {
 			return err
 		}
-		return flowfabric.Do(ctx, "book flight", bookFlight)
+		return flowfabric.Do(ctx, "book flight", func(ctx context.Context) error {
+			return flights.Book(ctx, city, reference, flowfabric.CurrentStep(ctx).IdempotencyKey)
+		})
 	})
-	trip.AfterFailure(func(ctx context.Context, _ flowfabric.FailedRun) error {
-		bookingID, _, err := flowfabric.StepResult[string](ctx, "book hotel")
-		if err != nil {
+	trip.AfterFailure(func(ctx context.Context, failure flowfabric.FailedRun) error {
+		if err := flowfabric.Do(ctx, "cancel flight", func(ctx context.Context) error {
+			return flights.Cancel(ctx, failure.RunID) // does nothing if no booking has this reference
+		}, flowfabric.Undoes("book flight")); err != nil {
 			return err
 		}
 		return flowfabric.Do(ctx, "cancel hotel", func(ctx context.Context) error {
-			return cancelHotel(ctx, bookingID) // does nothing if there is no booking
+			return hotels.Cancel(ctx, failure.RunID)
 		}, flowfabric.Undoes("book hotel"))
 	})
 
@@ -84,7 +110,10 @@ func ExampleUndoes() {
 	defer stop()
 	must(trip.Submit(ctx, client, "Lisbon", nil))
 	fmt.Println("cancelled", <-cancelled)
-	// Output: cancelled booking-7
+	fmt.Println("cancelled", <-cancelled)
+	// Output:
+	// cancelled the flight to Lisbon
+	// cancelled the hotel in Lisbon
 }
 
 func ExampleCleanup() {
