@@ -253,7 +253,8 @@ func (a *attempt) keepEvent(event []byte) {
 func (a *attempt) fail(err error) {
 	cmd, function := a.describe(describeFailure(err)), a.op.function
 	cmd.Type, cmd.Attempt, cmd.Final = "fail_step", a.number, cmd.Final || function.atMostOnce
-	cmd.Final = cmd.Final || !a.isTimedOut && a.inv.isExcludedFromRetry(cmd, err)
+	undoesSteps := len(function.undoes)+len(function.undoesAll) > 0
+	cmd.Final = cmd.Final || !a.isTimedOut && !undoesSteps && a.inv.isExcludedFromRetry(cmd, err)
 	cmd.Retries = function.retries
 	cmd.Backoff, _ = function.backoff.policy() // WithBackoff has validated it.
 	a.inv.post(cmd, func(result *commandResult) {

@@ -34,7 +34,8 @@ type TaskOptions struct {
 	Budget  map[string]int64  // the most that a run may Charge of each unit
 
 	// RetryOn reports whether to retry an error of the run or of a step. By default, all errors are retried. It is not
-	// called for NonRetryable, RetryAfter or an attempt that exceeds its timeout. It must not block.
+	// called for NonRetryable, RetryAfter, an attempt that exceeds its timeout or a step that Undoes other steps. It
+	// must not block.
 	RetryOn func(error) bool
 	// FailureRetention is how long failed and timed-out runs are stored. It defaults to Retention.
 	FailureRetention time.Duration

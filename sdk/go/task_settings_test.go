@@ -57,6 +57,24 @@ func TestRetryOnAndRetriesLeft(t *testing.T) {
 	equal(t, strings.Contains(err.Error(), "set Retries"), true)
 }
 
+func TestUndoIgnoresRetryOn(t *testing.T) {
+	var attempts journal
+	options := &ff.TaskOptions{RetryOn: func(error) bool { return false }}
+	order := job("order", options, func(ctx context.Context) error {
+		return ff.Do(ctx, "charge", func(context.Context) error { return errDeclined })
+	})
+	order.AfterFailure(func(ctx context.Context, _ ff.FailedRun) error {
+		return ff.Do(ctx, "refund", func(context.Context) error {
+			attempts.add("refund")
+			return io.EOF
+		}, ff.Undoes("charge"), ff.WithRetries(1))
+	})
+	env := flowfabrictest.New(t, order)
+	must(order.Submit(t.Context(), env.Client, none{}, nil))
+	env.Advance(time.Minute)
+	equal(t, attempts.String(), "refund, refund")
+}
+
 func TestClockReplayedLogsAndMiddlewareTags(t *testing.T) {
 	var log journal
 	var config ff.Config

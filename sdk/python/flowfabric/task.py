@@ -115,7 +115,8 @@ class BaseTask:
             retries: The number of retries. Defaults to the task's `retries`.
             backoff: The delays between attempts, as a `Backoff` or a list. Defaults to the task's `backoff`.
             no_retry: Exception classes that fail the step at once. Defaults to the task's `no_retry`.
-            retry_on: The only exception classes that are retried. Defaults to the task's `retry_on`.
+            retry_on: The only exception classes that are retried. Defaults to the task's `retry_on`, except in a step
+                that undoes other steps.
             timeout: The time limit for one attempt, which then fails with `TimeoutError`. An async function is
                 cancelled. A sync function runs to its end, and its result is dropped. Defaults to no limit.
             limits: The names of up to four concurrency and rate limits. Each attempt waits for a slot in all of them.

@@ -49,6 +49,38 @@ def test_it_runs_once_for_each_ending_without_a_result(app: TestApp) -> None:
     assert (failures[1].message, undo.name) == ("unwanted", "order.after_failure")
 
 
+@pytest.mark.parametrize(
+    ("options", "error", "expected"),
+    [
+        ({"undoes": ["charge"]}, OSError, 31),
+        ({"undoes_all": ["charge"]}, OSError, 31),
+        ({"undoes": ["charge"]}, KeyError, 1),
+        ({"undoes": ["charge"], "retry_on": [EOFError]}, OSError, 1),
+        ({"undoes": []}, OSError, 1),
+    ],
+)
+def test_an_undo_ignores_the_retry_on_of_its_task(
+    app: TestApp, options: dict[str, Any], error: type[Exception], expected: int
+) -> None:
+    attempts: list[None] = []
+
+    def refund() -> None:
+        attempts.append(None)
+        raise error
+
+    @app.task(retries=1, retry_on=[ConnectionError], no_retry=[KeyError])
+    def order(task: Task) -> None:
+        task.step("charge", decline)
+
+    @order.after_failure
+    def undo(task: Task, failure: FailedRun) -> None:
+        task.options(**options).step("refund", refund)
+
+    order.submit()
+    app.advance("9h")
+    assert len(attempts) == expected
+
+
 def test_it_has_the_retries_of_its_task_and_blocks_a_retry(app: TestApp) -> None:
     attempts: list[int] = []
 

@@ -121,7 +121,8 @@ export interface StepOptions extends WaitOptions, RetryOptions {
    * In an `afterFailure` handler, names the steps or children of the failed run that this step undoes. They must have this
    * step's `key`. A retry of the run redoes them with new idempotency keys. The function is called even if they have no
    * result, so it must do nothing if there is nothing to undo. If the run never started, the function isn't called and the
-   * step returns undefined. An empty array declares that the step undoes nothing.
+   * step returns undefined. The task's `retryOn` doesn't apply to an undo. An empty array declares that the step undoes
+   * nothing.
    */
   undoes?: readonly string[];
   /** Like `undoes`, but for the steps or children of these names with any key, as in a loop or `task.all`. */

@@ -34,6 +34,18 @@ test("only listed errors are retried, and attempts know how many are left", asyn
   await assert.rejects(job.run(2, { retries: 0 }), /has no retries/);
 });
 
+test("an undo ignores the retryOn of its task", async (context) => {
+  const app = new App("unused.db", { logger: { warn: () => undefined } });
+  let attempts = 0;
+  const order = app.task("order", { retryOn: [RangeError] }, (task) => task.step("charge", () => assert.fail()));
+  order.afterFailure((task) => task.step("refund", () => assert.ok(++attempts > 2), { undoes: ["charge"] }));
+  const clock = await TestApp.start(app);
+  context.after(() => clock.close());
+  await order.submit();
+  await clock.advance("1m");
+  assert.equal(attempts, 3);
+});
+
 test("the clock is saved, replays are reported and tags are inherited", async (context) => {
   const app = new App("unused.db");
   const lines: number[] = [];

@@ -17,7 +17,7 @@ import { callAsHook, type Scope, scopes } from "./scope.js";
 import { sendSnooze, snoozeFromStep } from "./snooze.js";
 import { StepArgument } from "./step-argument.js";
 import { clearTimeout, MAX_TIMER_MS, now, setTimeout } from "./timers.js";
-import { checkUndoes, declareUndo, defaultRetries } from "./undo.js";
+import { checkUndoes, declareUndo, defaultRetries, namesSteps } from "./undo.js";
 import { abortAndWatch } from "./watched-abort.js";
 
 /** Checks the options of `task.step`, and returns a plan whose `perform` makes one attempt. */
@@ -29,7 +29,6 @@ export function planStep<T>(
   if (typeof work !== "function") throw new BadValue("work", "a step needs a function", "pass () => work()");
   const { hooks, stragglers, runningSteps, settings } = run.host;
   const { noRetry = run.definition.options.noRetry, limits = [], atMostOnce = false, schema } = options;
-  const { retryOn = run.definition.options.retryOn } = options;
   const timeoutMs = optionalMs(options.timeout, "timeout");
   const input = decode(encode(options.input, "input", 65_536));
   const retry = retryFields(options);
@@ -40,6 +39,7 @@ export function planStep<T>(
     throw new BadValue("schema", "this is not a schema", "pass a Standard Schema, such as one from Zod");
   }
   const undoes = checkUndoes(run, options);
+  const { retryOn = namesSteps(undoes) ? undefined : run.definition.options.retryOn } = options;
   const retries = atMostOnce ? 0 : (options.retries ?? defaultRetries(run, undoes));
   const caller = new AsyncResource("flowfabric.step");
   let cause: unknown;

@@ -36,9 +36,12 @@ export function checkUndoes(
   return undoes.length > 0 && undoes_all.length === 0 ? { undoes } : { undoes, undoes_all };
 }
 
+export const namesSteps = (names: UndoFields | undefined): boolean =>
+  Boolean(names?.undoes.length || names?.undoes_all?.length);
+
 /** The retries of a step that doesn't set its own. */
 export function defaultRetries({ claim: { retries = 0 } }: Invocation, names: UndoFields | undefined): number {
-  return names?.undoes.length || names?.undoes_all?.length ? Math.max(retries, MIN_UNDO_RETRIES) : retries;
+  return namesSteps(names) ? Math.max(retries, MIN_UNDO_RETRIES) : retries;
 }
 
 /** Records the undo before its function is called. Returns whether the attempt may begin. */

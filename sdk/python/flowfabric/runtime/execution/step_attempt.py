@@ -242,8 +242,11 @@ class StepAttempt:
         retry = self._call.retry
         no_retry = self._session.definition.retry.no_retry if retry.no_retry is None else retry.no_retry
         is_timeout = is_timeout or problem is self._timeout
-        retry_on = None if is_timeout else retry.retry_on or self._session.definition.retry.retry_on
-        fields = failure_fields(problem, no_retry or (), is_final or self._call.operation.at_most_once, retry_on)
+        operation = self._call.operation
+        is_undo = type(operation) is UndoStep and operation.names_steps()
+        inherited = None if is_undo else self._session.definition.retry.retry_on
+        retry_on = None if is_timeout else retry.retry_on or inherited
+        fields = failure_fields(problem, no_retry or (), is_final or operation.at_most_once, retry_on)
         fields["error"]["message"] += saved_fields_line(problem)
         return {**retry.fields(), **fields, "took_ms": self._took_ms()}
 

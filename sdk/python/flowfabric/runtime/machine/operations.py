@@ -289,6 +289,9 @@ class UndoStep(FunctionStep):
         super().__init__(name, key, limits, at_most_once)
         self._declaration = declaration
 
+    def names_steps(self) -> bool:
+        return bool(self._declaration["undoes"] or self._declaration.get("undoes_all"))
+
     def start(self, machine: Machine) -> None:
         def declared(result: Fields) -> None:
             self.is_interruptible = True
