@@ -62,7 +62,7 @@ step) # the examples must run inside a task, so this shell stands in for a waiti
   ff run jobs.txt >/dev/null 2>&1 &
   for _ in $(seq 600); do if [ -s task ]; then break; else sleep 0.05; fi; done
   eval "$(cat task)"
-  scripts order pay mail
+  scripts order pay card invoice mail
   echo ann@example >list ;;
 sleep | ask | receive) scripts order remind deploy ;;
 send) echo '{}' >parcel.json ;;
