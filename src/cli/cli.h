@@ -233,6 +233,7 @@ void cli_close(struct cli *cli);
 const char *cli_url_shown(const struct cli *cli, char *out, size_t out_size);
 /* What is in it is gone with this process. */
 bool cli_store_is_memory(const struct cli *cli);
+bool cli_store_is_server(const struct cli *cli);
 /* PostgreSQL or Valkey, asked without a server between. */
 bool cli_store_is_database(const struct cli *cli);
 /* The file behind cli->url in `out`: false when it is not a SQLite file. */

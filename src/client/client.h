@@ -16,7 +16,7 @@ struct client;
 bool client_takes(struct ff_str url);
 /* Equal for two opens that may share one client. `size` holds the URL and 66 bytes more. */
 void client_key(const char *url, const char *token, char *out, size_t size);
-/* http[s]://HOST[:PORT][/PREFIX][?timeout_ms=N&tls_ca=FILE]. The token is the option api_token, else
+/* http[s]://HOST[:PORT][/PREFIX][?timeout_ms=N&tls_ca=FILE], or unix:PATH. The token is the option api_token, else
  * $FF_API_TOKEN. Asks the server once who it is.
  * Without one, on a server that wants one, only deliver_signal with a waitpoint token will do. Errors:
  * config (also: the server's certificate is not believed, context `tls`), transport (nobody answers

@@ -18,10 +18,12 @@ void client_mints_no_ids(struct client *c) { c->mints_ids = false; }
 
 /* ---- opening ---- */
 
-bool client_takes(struct ff_str url) {
+static bool is_http(struct ff_str url) {
   return (url.len >= 5 && memcmp(url.ptr, "http:", 5) == 0) ||
          (url.len >= 6 && memcmp(url.ptr, "https:", 6) == 0);
 }
+
+bool client_takes(struct ff_str url) { return is_http(url) || text_starts_with(url, "unix:"); }
 
 static enum ff_rc bad_url(struct ff_error *e, const char *why) {
   return error_set(e, FF_CODE_config,
@@ -185,10 +187,18 @@ static struct client *client_new(const struct ff_open_options *options) {
   return c;
 }
 
+static void use_socket(struct client *c, struct ff_str path) {
+  snprintf(c->host, sizeof c->host, "localhost");
+  c->socket = heap_zalloc(path.len + 1);
+  memcpy(c->socket, path.ptr, path.len);
+}
+
 enum ff_rc client_open(struct ff_str url, const struct ff_open_options *options,
                        struct client **out, struct ff_error *e) {
   struct client *c = client_new(options);
-  enum ff_rc rc = read_url(c, url, e);
+  enum ff_rc rc = FF_OK;
+  if (text_starts_with(url, "unix:")) use_socket(c, text_of(url.ptr + 5, url.len - 5));
+  else rc = read_url(c, url, e);
   if (rc == FF_OK) rc = read_trust(c, e);
   if (rc == FF_OK) rc = read_token(c, options->api_token, e);
   if (rc == FF_OK) rc = ask_who(c, e);
@@ -218,9 +228,7 @@ enum ff_rc client_probe(struct ff_str url, int64_t timeout_ms, int *status, stru
 enum ff_rc client_open_socket(const char *path, const struct ff_open_options *options,
                               struct client **out, struct ff_error *e) {
   struct client *c = client_new(options);
-  snprintf(c->host, sizeof c->host, "localhost");
-  c->socket = heap_alloc(strlen(path) + 1);
-  memcpy(c->socket, path, strlen(path) + 1);
+  use_socket(c, ff_text(path));
   c->timeout_ms = OWNER_MS;
   enum ff_rc rc = ask_who(c, e);
   c->timeout_ms = TIMEOUT_MS;
@@ -237,7 +245,7 @@ enum ff_rc client_open_other(const struct client_other *other, struct client **o
   static const struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   struct client *c = client_new(&options);
   snprintf(c->ca_file, sizeof c->ca_file, "%s", other->ca);
-  enum ff_rc rc = client_takes(other->url) ? read_url(c, other->url, NULL) : FF_CONFIG;
+  enum ff_rc rc = is_http(other->url) ? read_url(c, other->url, NULL) : FF_CONFIG;
   if (rc != FF_OK) rc = error_set(e, FF_CODE_config, "expected http[s]://HOST[:PORT][/PATH]");
   if (rc == FF_OK) rc = read_trust(c, e);
   c->has_default_port = false; /* errors must not suggest ff-server's port */

@@ -108,6 +108,7 @@ static void read_listen(struct config *c) {
   if (strncmp(value, "unix:", strlen("unix:")) == 0 && strchr(value, '/')) {
     c->socket = arena_text(&c->arena, ff_text(value + strlen("unix:"))).ptr;
     c->server.is_private = !auth_is_on(&c->auth); /* the console would give every token all scopes */
+    if (c->server.is_private) c->server.cli_url = arena_text(&c->arena, ff_text(value)).ptr;
   }
   if (c->local_only || c->socket) return;
   if (!server_address(value, &c->server)) {

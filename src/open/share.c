@@ -6,6 +6,7 @@
 
 #include "base/descriptor.h"
 #include "base/net/local_socket.h"
+#include "base/net/store_url.h"
 #include "base/os/file.h"
 #include "client/settings.h"
 #include "open/open.h"
@@ -25,6 +26,7 @@ struct share {
   struct ff_engine *engine;
   struct server *server;
   char path[PATH_MAX + 8];
+  char url[3 * PATH_MAX + 16]; /* of the file, which may be percent-encoded */
 };
 
 static const struct auth no_tokens; /* who may open the socket may open the file */
@@ -39,6 +41,13 @@ static bool socket_path(const char *key, char *out, size_t size) {
   return n > 0 && (size_t)n < size;
 }
 
+static void set_url(struct share *s, const char *key) {
+  struct arena arena;
+  arena_init(&arena);
+  snprintf(s->url, sizeof s->url, "%s", store_url_of_file(&arena, key + strlen("sqlite:"), ""));
+  arena_fini(&arena);
+}
+
 struct share *share_start(struct ff_engine *engine, const char *key,
                           const struct ff_open_options *options) {
   struct server_options o = SERVER_OPTIONS_INIT;
@@ -49,6 +58,8 @@ struct share *share_start(struct ff_engine *engine, const char *key,
     free(s);
     return NULL;
   }
+  set_url(s, key);
+  o.cli_url = s->url;
   o.listener = local_socket_listen(s->path, o.local_token);
   o.backend = backend_of_engine(engine);
   o.label = ff_backend_label(engine);

@@ -27,6 +27,7 @@ static struct private_console *start(const struct server_options *parent, struct
   INVARIANT(is_valid);
   o.backend = parent->backend;
   o.label = parent->label;
+  o.cli_url = parent->cli_url;
   o.auth = &p->auth;
   o.log = &no_log;
   o.console = o.overview = true;

@@ -135,6 +135,7 @@ struct server_options {
   bool console;    /* has pages for people at / and /console */
   const char *base_path; /* such as /ff: requests may start with it; NULL = none */
   bool is_private; /* listens on a Unix socket of its user, and offers POST /v1/console */
+  const char *cli_url; /* of a private server: a URL without secrets with which `ff` reaches its store */
   bool no_metrics; /* /metrics answers 404 */
   bool audits_all; /* FF_AUDIT=all */
   bool overview;   /* /v1/overview and /v1/changes are there */

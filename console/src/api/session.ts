@@ -20,6 +20,8 @@ export interface Identity {
   actor: string;
   groups?: string[];
   limited?: boolean;
+  /** Set by an embedded server. `ff` needs no token or password for this URL. */
+  cli_url?: string;
 }
 
 /** Null until the server has accepted this browser. */

@@ -1,10 +1,10 @@
 // The first page: throughput, what needs attention, and the latest runs.
-import { API_ROOT, get } from '../api/http';
+import { get } from '../api/http';
 import { overview, REFRESH, useQuery } from '../api/live';
 import { listRuns } from '../api/runs';
 import type { Overview } from '../api/types';
 import { link } from '../lib/route';
-import { shellQuote } from '../lib/text';
+import { commandLine } from '../ui/copy';
 import { Card, Loaded, Page } from '../ui/layout';
 import { currentPeriod, PeriodTabs, StatTiles, ThroughputChart, useStats } from '../ui/stats';
 import { Value } from '../ui/value';
@@ -15,9 +15,8 @@ const RECENT_RUNS = 8;
 
 function GettingStarted() {
   const commands = [
-    `export FF_URL=${shellQuote(API_ROOT.slice(0, -1))}`,
-    "ff work greet -- sed 's/^/Hello /' &",
-    'ff submit greet -p Ada --wait',
+    `${commandLine(['work', 'greet', '--', 'sed', 's/^/Hello /'])} &`,
+    commandLine(['submit', 'greet', '-p', 'Ada', '--wait']),
   ];
   return (
     <Card title="Start your first run">

@@ -1,6 +1,7 @@
 // Copy buttons, and the ff command that matches a page or a dialog.
 import { useState } from 'preact/hooks';
 import { API_ROOT } from '../api/http';
+import { identity } from '../api/session';
 import { isSafeToPaste, shellQuote } from '../lib/text';
 import { Icon } from './icon';
 
@@ -38,7 +39,7 @@ export function CopyButton({ text, label, showLabel }: { text: string; label: st
 }
 
 export const commandLine = (args: string[]) =>
-  ['ff', '--url', API_ROOT.slice(0, -1), ...args].map(shellQuote).join(' ');
+  ['ff', '--url', identity.value?.cli_url ?? API_ROOT.slice(0, -1), ...args].map(shellQuote).join(' ');
 
 export function Command({ args }: { args: string[] | null | undefined }) {
   const text = args && commandLine(args);

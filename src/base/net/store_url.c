@@ -150,6 +150,8 @@ enum ff_rc store_url_parse(const char *text, struct arena *arena, struct store_u
   if (is_http || strncasecmp(text, "https:", 6) == 0) {
     out->kind = STORE_URL_SERVER;
     out->url = arena_printf(arena, "http%s%s", is_http ? "" : "s", strchr(text, ':')).ptr;
+  } else if (strncmp(text, "unix:", 5) == 0 && os_last_separator(text)) {
+    *out = (struct store_url){STORE_URL_SERVER, text};
   } else if (strncmp(text, "memory:", 7) == 0) {
     *out = (struct store_url){STORE_URL_MEMORY, text, .name = "memory:"};
   } else if (strncmp(text, "sqlite:", 7) == 0) {

@@ -193,7 +193,7 @@ static const struct cli_option export_options[] = {
 /* An export opens the store by itself, and refuses a server: an engine is needed only to find the id of a key. */
 static int choose_source(struct cli *cli, const char **id) {
   cli_choose_store(cli, *id, CLI_TO_READ);
-  if (cli_is_id(*id) || (cli->url && strncmp(cli->url, "http", 4) == 0)) return CLI_OK;
+  if (cli_is_id(*id) || cli_store_is_server(cli)) return CLI_OK;
   int code = cli_open_execution(cli, CLI_READ, id);
   ff_close(cli->engine);
   cli->engine = NULL;

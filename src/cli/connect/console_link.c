@@ -94,6 +94,11 @@ static int run_open(struct cli *cli, int argc, char **argv) {
   char *link = link_with_dev_token(cli, run);
   if (!link) link = cli_console_link(cli, run);
   if (!link) link = link_from_owner(cli, run);
+  if (!link && (cli_store_is_database(cli) || cli_store_is_server(cli)))
+    return cli_error(CLI_REFUSED,
+                     "cannot look up the console of %s; get its URL from `app.console_url()` or a "
+                     "worker's --console, or pass the http(s):// --url of a server",
+                     cli_url_shown(cli, url, sizeof url));
   if (!link)
     return cli_error(CLI_REFUSED,
                      "no console is running for %s; start `ff dev`, or pass the --url of a server",

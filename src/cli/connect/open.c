@@ -53,8 +53,12 @@ static char *read_only_url(const struct cli *cli, const char *path) {
   return url;
 }
 
+bool cli_store_is_server(const struct cli *cli) {
+  return cli->url && (strncmp(cli->url, "http", 4) == 0 || strncmp(cli->url, "unix:", 5) == 0);
+}
+
 bool cli_store_is_database(const struct cli *cli) {
-  return cli->url && strstr(cli->url, "://") && strncmp(cli->url, "http", 4) != 0;
+  return cli->url && strstr(cli->url, "://") && !cli_store_is_server(cli);
 }
 
 static bool asks_read_only(const struct cli *cli) {
@@ -232,7 +236,7 @@ int cli_open_upgrade(struct cli *cli) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   options.no_scanners = options.upgrade = true;
   cli_choose_store(cli, NULL, CLI_TO_WRITE);
-  if (cli->url && strncmp(cli->url, "http", 4) == 0)
+  if (cli_store_is_server(cli))
     return cli_usage(cli, "schema upgrade requires the URL of the store, not the URL of a server");
   enum ff_rc rc = open_owner(cli, &options, WRITE_PATIENCE_MS, &error);
   return rc == FF_OK ? CLI_OK : not_opened(cli, &error);

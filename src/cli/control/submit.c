@@ -209,7 +209,7 @@ static int apply_expires(struct cli *cli, struct submission *s) {
 /* A request ID lets the client repeat the call during a failover. On Valkey it would select the shard, whereas a run
  * without one avoids unhealthy shards. */
 static bool can_repeat_submission(struct cli *cli) {
-  if (!cli->url || strncmp(cli->url, "http", 4) != 0) return false;
+  if (!cli_store_is_server(cli)) return false;
   return strcmp(ff_backend_label(cli->engine), "postgres") == 0;
 }
 

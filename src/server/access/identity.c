@@ -201,6 +201,7 @@ void identity_answer(struct connection *c) {
       json_write_text(body, caller->groups.items[i]);
     }
     buffer_printf(body, "],\"limited\":%s", caller_is_limited(caller) ? "true" : "false");
+    write_text(body, "cli_url", ff_text(c->loop->server->options.cli_url));
   }
   write_open(body, "scopes", '[');
   for (unsigned scope = SCOPE_READ; scope <= SCOPE_OPERATE; scope *= 2) {

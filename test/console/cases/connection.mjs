@@ -1,10 +1,14 @@
 // Sessions, roles, proxies, outages and the load that a tab causes.
 import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdtempDisposableSync } from 'node:fs';
 import { createServer, request as forward } from 'node:http';
+import { tmpdir } from 'node:os';
+import { dirname } from 'node:path';
 import { Console, test, testChangingBrowser, until } from '../harness.mjs';
-import { approvedBy, ask, fail, log, suspend } from '../server.mjs';
+import { approvedBy, ask, fail, log, stopProcess, suspend } from '../server.mjs';
 
 testChangingBrowser(
   'a login holds for all tabs, until it expires or any tab logs out',
@@ -214,3 +218,48 @@ testChangingBrowser(
     }
   },
 );
+
+/** The arguments with which an SDK starts its server. With a database, the server listens as it does for `memory:`. */
+const EMBEDDED_SERVERS = {
+  'a file': (folder) => ['--store-url', `sqlite:${folder}/shop.db`, '--listen', 'none'],
+  'another store': (folder) => ['--store-url', 'memory:', '--listen', `unix:${folder}/shop.db.sock`],
+};
+
+const requestConsoleUrl = (socketPath) =>
+  new Promise((resolve) =>
+    forward({ socketPath, method: 'POST', path: '/v1/console' }, async (response) =>
+      resolve(JSON.parse((await response.toArray()).join('')).url),
+    )
+      .on('error', () => resolve(undefined))
+      .end(),
+  );
+
+for (const [store, argumentsFor] of Object.entries(EMBEDDED_SERVERS))
+  testChangingBrowser(`the command of an embedded console works without its token, for ${store}`, async (context) => {
+    const { ui, page } = context;
+    using folder = mkdtempDisposableSync(`${tmpdir()}/ff console-`);
+    const embedded = spawn(process.env.FFSERVER, argumentsFor(folder.path), {
+      env: { FF_DEV_MODE: '1' },
+      stdio: 'ignore',
+    });
+    try {
+      let url;
+      await until(
+        'the console has started',
+        async () => (url = await requestConsoleUrl(`${folder.path}/shop.db.sock`)),
+      );
+      const [origin, token] = url.split('/#token=');
+      const submit = { method: 'POST', headers: { Authorization: `Bearer ${token}` } };
+      submit.headers['Content-Type'] = 'application/json';
+      await fetch(`${origin}/v1/runs`, { ...submit, body: JSON.stringify({ task: 'pay', queue: 'payouts' }) });
+      await page.goto(`${url}&to=/queues`);
+      await ui.loaded();
+      const command = await ui.copy('Copy command');
+      assert(!command.includes(token), command);
+      const env = { PATH: dirname(process.env.FFSERVER) };
+      assert.match(execFileSync('/bin/sh', ['-c', command], { env, encoding: 'utf8' }), /payouts/);
+    } finally {
+      await page.goto('about:blank');
+      await stopProcess(embedded, 'SIGTERM');
+    }
+  });
