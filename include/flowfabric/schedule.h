@@ -163,6 +163,15 @@ struct ff_lanes {
   const struct ff_lane *items;
   size_t count;
 };
+/* A queue that is paused, draining or disabled. */
+struct ff_lane_pause {
+  struct ff_str lane_id;
+  int64_t paused_at; /* when the queue entered that state */
+};
+struct ff_lane_pauses {
+  const struct ff_lane_pause *items;
+  size_t count;
+};
 /* Every lane ever seen, in byte order (LN-3). cursor exclusive; limit 0 = empty page, at most
  * 10,000; next_cursor "" = last page. */
 struct ff_list_lanes_args {
@@ -174,6 +183,7 @@ struct ff_list_lanes_result {
   struct ff_memory *memory;
   struct ff_lanes lanes;
   struct ff_str next_cursor;
+  struct ff_lane_pauses pauses FF_OMIT_EMPTY; /* of the queues in `lanes` */
 };
 FF_OPERATION(list_lanes, .summary = "Lists all queues", .class = "read", .scopes = "read",
              .route = "custom");
@@ -193,11 +203,13 @@ FF_OPERATION(describe_lane, .summary = "Returns the state of a queue", .class = 
              .route = "custom");
 
 /* Whether a lane takes work and gives it to workers (LN-10 … LN-13). outcome: set (previous_state), already_set.
- * Errors: lane_not_found, invalid_input (unknown state word), state_changed. */
+ * Errors: lane_not_found, invalid_input (unknown state word), state_changed (the queue doesn't have `expected_state`,
+ * or has been paused again since `paused_at`). */
 struct ff_set_lane_state_args {
   uint32_t size;
   struct ff_str lane_id, state;
   struct ff_str expected_state; /* as the caller saw it; the call fails unless the queue has this state or `state` */
+  int64_t paused_at FF_OMIT_EMPTY; /* as the caller saw it in list_lanes; 0 = any pause */
 };
 struct ff_set_lane_state_result {
   struct ff_memory *memory;

@@ -281,12 +281,14 @@ FF_OPERATION(list_tasks, .summary = "Lists the registered tasks", .class = "read
  *
  * Outcomes: set; already_set.
  *
- * Errors: invalid_input; task_not_found (no worker has registered the task).
+ * Errors: invalid_input; task_not_found (no worker has registered the task); state_changed (the task has been paused
+ * again since `paused_at`).
  */
 struct ff_set_task_state_args {
   uint32_t size;
   struct ff_str name;
   struct ff_str state; /* `paused` or `active` */
+  int64_t paused_at FF_OMIT_EMPTY; /* of the pause to end, as the caller saw it; 0 = any pause */
 };
 struct ff_set_task_state_result {
   struct ff_memory *memory;

@@ -19,10 +19,15 @@ enum {
   "scheduled,queued,throttled,paused,running,sleeping,retrying,awaiting_signal,awaiting_approval," \
   "awaiting_children"
 
+struct pause {
+  struct ff_str name;
+  int64_t paused_at;
+};
+
 struct incident_sources {
   struct ff_count_runs_result unfinished;
   struct arena arena;
-  VEC(struct ff_str) paused_tasks, paused_queues;
+  VEC(struct pause) paused_tasks, paused_queues;
   struct ff_count_stuck_runs_result stuck;
   int64_t now_ms; /* by the store's clock */
 };
@@ -44,13 +49,20 @@ static bool read_paused_tasks(struct overview_parts *p, struct incident_sources 
     if (!parts_call(p, "list_tasks", &args, &page)) return false;
     for (size_t i = 0; i < page.tasks.count; i++) {
       const struct ff_registered_task *task = &page.tasks.items[i];
-      if (task->paused_at)
-        VEC_PUSH(&s->arena, s->paused_tasks, arena_text(&s->arena, task->current.name));
+      if (!task->paused_at) continue;
+      struct pause pause = {arena_text(&s->arena, task->current.name), task->paused_at};
+      VEC_PUSH(&s->arena, s->paused_tasks, pause);
     }
     args.cursor = arena_text(&s->arena, page.next_cursor);
     ff_clear(&page);
   } while (args.cursor.len);
   return true;
+}
+
+static int64_t paused_at_of(struct ff_lane_pauses pauses, struct ff_str queue) {
+  for (size_t i = 0; i < pauses.count; i++)
+    if (text_equal(pauses.items[i].lane_id, queue)) return pauses.items[i].paused_at;
+  return 0;
 }
 
 static bool read_paused_queues(struct overview_parts *p, struct incident_sources *s) {
@@ -60,8 +72,10 @@ static bool read_paused_queues(struct overview_parts *p, struct incident_sources
     if (!parts_call(p, "list_lanes", &args, &page)) return false;
     for (size_t i = 0; i < page.lanes.count; i++) {
       const struct ff_lane *lane = &page.lanes.items[i];
-      if (lane->state == FF_lane_state_paused || lane->state == FF_lane_state_disabled)
-        VEC_PUSH(&s->arena, s->paused_queues, arena_text(&s->arena, lane->lane_id));
+      if (lane->state != FF_lane_state_paused && lane->state != FF_lane_state_disabled) continue;
+      struct pause pause = {arena_text(&s->arena, lane->lane_id),
+                            paused_at_of(page.pauses, lane->lane_id)};
+      VEC_PUSH(&s->arena, s->paused_queues, pause);
     }
     args.cursor = arena_text(&s->arena, page.next_cursor);
     ff_clear(&page);
@@ -192,11 +206,12 @@ static void write_status(struct buffer *out, const struct overview_parts *p,
   free(merged);
 }
 
-static void write_paused(struct buffer *out, const struct incident_sources *s, struct ff_str name,
+static void write_paused(struct buffer *out, const struct incident_sources *s, struct pause pause,
                          unsigned by) {
-  struct ff_run_group like = {.task = name, .queue = name};
+  struct ff_run_group like = {.task = pause.name, .queue = pause.name};
   struct ff_run_group sum = sum_of(s->unfinished.groups, FF_run_status_paused, &like, by);
   begin_incident(out, TEXT_LIT("paused"), &sum, by);
+  write_number(out, "paused_at", (uint64_t)pause.paused_at);
   buffer_append_char(out, '}');
 }
 

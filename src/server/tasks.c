@@ -3,6 +3,7 @@
  *
  * A task has the fields that a worker registers it with, so these routes use the product's terms.
  */
+#include "base/json/json.h"
 #include "flowfabric/task.h"
 #include "server/endpoint.h"
 #include "wire/route.h"
@@ -59,12 +60,31 @@ static void begin_read(struct connection *c, struct ff_str body) {
   else request_call(c, &args);
 }
 
+/* The body is optional. */
+static enum ff_rc read_paused_at(struct ff_str body, struct arena *arena, int64_t *paused_at,
+                                 struct ff_error *e) {
+  const struct json *object = NULL;
+  if (!body.len) return FF_OK;
+  if (!json_parse(body, arena, &object, &(struct json_error){0}) || object->type != JSON_OBJECT)
+    return error_field(e, FF_CODE_invalid_input, "body", "must be a JSON object");
+  for (const struct json *field = object->first; field; field = field->next) {
+    if (!text_equal_c(field->key, "paused_at"))
+      return error_field(e, FF_CODE_invalid_input, "body", "unknown field; use paused_at");
+    if (field->type != JSON_NULL && (!json_i64(field, paused_at) || *paused_at < 0))
+      return error_field(e, FF_CODE_invalid_input, "paused_at",
+                         "must be a time in milliseconds since the Unix epoch");
+  }
+  return FF_OK;
+}
+
 static void begin_change(struct connection *c, struct ff_str body) {
   struct ff_set_task_state_args args = FF_ARGS(set_task_state);
-  (void)body;
+  struct ff_error e = {.retry_after_ms = -1};
+  bool resumes = variant_of(c) == RESUME_TASK;
   args.name = task_in_path(c);
-  args.state = variant_of(c) == PAUSE_TASK ? TEXT_LIT("paused") : TEXT_LIT("active");
-  request_call(c, &args);
+  args.state = resumes ? TEXT_LIT("active") : TEXT_LIT("paused");
+  if (resumes && read_paused_at(body, &c->loop->arena, &args.paused_at, &e) != FF_OK) failed(c, &e);
+  else request_call(c, &args);
 }
 
 /* ---- responses ---- */

@@ -31,15 +31,19 @@
   "is 100.\",\"schema\":{\"type\":\"integer\"}},{\"name\":\"after\",\"in\":\"query\","           \
   "\"description\":\"`next` of the previous page.\",\"schema\":{\"type\":\"string\"}}"
 #define CHANGE OBJECT(BOOLEAN("paused") "," BOOLEAN("changed"))
+#define SEEN_PAUSE                                                                                \
+  "\"requestBody\":{\"required\":false,\"content\":{\"application/json\":{\"schema\":" OBJECT(    \
+      "\"paused_at\":{\"type\":\"integer\",\"description\":\"The `paused_at` that you saw. The "  \
+      "request fails if the task has been paused again since.\"}") "}}},"
 
 static const struct task_route {
-  const char *path, *method, *id, *summary, *parameters, *schema;
+  const char *path, *method, *id, *summary, *parameters, *schema, *request;
 } routes[] = {
     {"", "get", "get_tasks", "List the registered tasks", PAGE_PARAMETERS,
      OBJECT(ARRAY("tasks", TASK) "," STRING("next"))},
     {"/{task}", "get", "get_task", "Get a task with its input schema", TASK_PARAMETER, TASK},
     {"/{task}/pause", "post", "pause_task", "Pause a task", TASK_PARAMETER, CHANGE},
-    {"/{task}/resume", "post", "resume_task", "Resume a task", TASK_PARAMETER, CHANGE},
+    {"/{task}/resume", "post", "resume_task", "Resume a task", TASK_PARAMETER, CHANGE, SEEN_PAUSE},
 };
 
 void openapi_tasks(struct buffer *out) {
@@ -47,8 +51,9 @@ void openapi_tasks(struct buffer *out) {
     buffer_printf(
         out,
         ",\"/v1/tasks%s\":{\"%s\":{\"operationId\":\"%s\",\"summary\":\"%s\","
-        "\"tags\":[\"tasks\"],\"parameters\":[%s],\"responses\":{\"200\":{"
+        "\"tags\":[\"tasks\"],\"parameters\":[%s],%s\"responses\":{\"200\":{"
         "\"description\":\"Success\",\"content\":{\"application/json\":{\"schema\":%s}}}," FAILS
         "}}}",
-        r->path, r->method, r->id, r->summary, r->parameters, r->schema);
+        r->path, r->method, r->id, r->summary, r->parameters, r->request ? r->request : "",
+        r->schema);
 }

@@ -3,7 +3,7 @@ import { rawFields } from '../lib/json';
 import type { Status } from '../lib/status';
 import { call, get, post, type ApiError } from './http';
 import { userName } from './session';
-import type { Counts, Execution, Failure, QueueState, RetryPlan, Run, RunDetails, Task } from './types';
+import type { Counts, Execution, Failure, Queue, QueueState, RetryPlan, Run, RunDetails, Task } from './types';
 
 export interface RunPage {
   runs: Run[];
@@ -81,20 +81,23 @@ export const retryNow = (id: string) => post(`${runPath(id)}/retry-now`);
 export const cancelRun = (id: string, reason: string, status?: string) =>
   post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console', status });
 export const pauseRun = (id: string, reason: string) => post(`${runPath(id)}/pause`, { reason });
-export const unpauseRun = ({ id, paused_at }: RunDetails) => post<Run>(`${runPath(id)}/unpause`, { paused_at });
+/** The server rejects a pause that began after `paused_at`. */
+export const unpauseRun = (run: RunDetails, paused_at = run.paused_at) =>
+  post<Run>(`${runPath(run.id)}/unpause`, { paused_at });
 export const dismissRun = ({ id, finished_at }: Run, reason: string) =>
   post(`${runPath(id)}/dismiss`, { reason, finished_at });
 export const editRun = (id: string, changes: object | string) => post(`${runPath(id)}/edit`, changes);
 export const changePriority = (id: string, priority: number) =>
   call('change_priority', { execution_id: id, new_priority: priority, source_identity: actor() });
 
-export const setTaskPaused = (task: string, paused: boolean) =>
-  post(`v1/tasks/${encodeURIComponent(task)}/${paused ? 'pause' : 'resume'}`);
-export const setQueueState = (queue: string, shown: QueueState, state: QueueState) =>
-  call('set_lane_state', { lane_id: queue, expected_state: shown, state });
+const taskPath = (name: string) => `v1/tasks/${encodeURIComponent(name)}`;
+
+export const pauseTask = (name: string) => post(`${taskPath(name)}/pause`);
+export const resumeTask = (name: string, paused_at: number | undefined) =>
+  post(`${taskPath(name)}/resume`, { paused_at });
+export const setQueueState = ({ lane_id, state: expected_state, paused_at }: Queue, state: QueueState) =>
+  call('set_lane_state', { lane_id, expected_state, paused_at, state });
 
 /** Returns null if no worker has registered the task. */
 export const findTask = (name: string, abort: AbortSignal) =>
-  get<Task>(`v1/tasks/${encodeURIComponent(name)}`, abort).catch((error: ApiError) =>
-    error.status === 404 ? null : Promise.reject(error),
-  );
+  get<Task>(taskPath(name), abort).catch((error: ApiError) => (error.status === 404 ? null : Promise.reject(error)));

@@ -153,11 +153,19 @@ export interface RetryPlan {
 
 export type QueueState = 'active' | 'paused' | 'draining' | 'disabled';
 
+export interface Queue {
+  lane_id: string;
+  state: QueueState;
+  /** When the queue was paused, drained or disabled. */
+  paused_at?: number;
+}
+
 export interface Task {
   name: string;
   queue: string;
   app?: string;
   paused: boolean;
+  paused_at?: number;
   queue_state: QueueState;
   /** The live workers that define the task and serve its queue. */
   workers: number;
@@ -213,6 +221,7 @@ export interface Incident {
   count?: number;
   more?: boolean;
   task?: string;
+  paused_at?: number;
   queue?: string;
   limit?: string;
   /** The limit's name with the text of its hashed key. */

@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { getText } from '../api/http';
 import { REFRESH, useQuery } from '../api/live';
-import { listRuns, parseWithError, runPath, setQueueState, setTaskPaused } from '../api/runs';
+import { listRuns, parseWithError, pauseTask, resumeTask, runPath, setQueueState } from '../api/runs';
 import type { Incident, Overview, Run } from '../api/types';
 import { filterToParameters, type Filter } from '../lib/filter';
 import {
@@ -138,9 +138,10 @@ function throttledRow(incident: Incident, full: Exhausted[]): Row {
 }
 
 function pausedRow(incident: Incident): Row {
-  const { task, queue = '' } = incident;
+  const { task, queue = '', paused_at } = incident;
   const subject = task ? `task ${task}` : `queue ${queue}`;
-  const resume = () => (task ? setTaskPaused(task, false) : setQueueState(queue, 'paused', 'active'));
+  const resume = () =>
+    task ? resumeTask(task, paused_at) : setQueueState({ lane_id: queue, state: 'paused', paused_at }, 'active');
   return {
     status: 'paused',
     title: `${capitalize(subject)} is paused`,
@@ -272,7 +273,7 @@ function loopRow(event: EventDetails): Row {
     detail: `${count(event.depth + 1)} events in a row`,
     at: event.published_at,
     remedy: task && (
-      <ActionButton scope="operate" subject={task} action={() => setTaskPaused(task, true)} done={`Paused ${task}`}>
+      <ActionButton scope="operate" subject={task} action={() => pauseTask(task)} done={`Paused ${task}`}>
         Pause first task
       </ActionButton>
     ),

@@ -52,6 +52,13 @@ static bool take_first(struct ff_lanes *pages, uint32_t count, struct ff_lane *m
   return first.len > 0;
 }
 
+/* Home's page can reach further than the merged page. `last` is empty on the last page. */
+static struct ff_lane_pauses pauses_up_to(struct ff_lane_pauses pauses, struct ff_str last) {
+  while (last.len && pauses.count && text_compare(pauses.items[pauses.count - 1].lane_id, last) > 0)
+    pauses.count--;
+  return pauses;
+}
+
 static enum ff_rc merge_pages(struct routed_call *call) {
   struct ff_list_lanes_result *result = call->result;
   struct ff_lanes pages[SHARDS_MAX + 1] = {0};
@@ -71,6 +78,8 @@ static enum ff_rc merge_pages(struct routed_call *call) {
   if (has_more || take_first(pages, members, &lanes[count]))
     result->next_cursor = lanes[count - 1].lane_id;
   result->lanes = (struct ff_lanes){lanes, count};
+  const struct ff_list_lanes_result *home = call->parts[members - 1]->result;
+  result->pauses = pauses_up_to(home->pauses, result->next_cursor);
   return FF_OK;
 }
 

@@ -127,6 +127,7 @@ static enum ff_rc put_lane(struct export *x, const struct execution *of, struct 
   if (stored) {
     lane = *(const struct lane *)stored;
     lane.task_bits = 0; /* it describes this store's tree, and older releases would reject it */
+    lane.paused_at = 0; /* they would reject this field too */
     TRY(put_record(x, RECORD_KIND_lane, &lane, e));
   }
   snprintf(x->lane, sizeof x->lane, "%.*s", (int)of->lane_id.len, of->lane_id.ptr);

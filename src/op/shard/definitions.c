@@ -34,7 +34,8 @@ static bool is_configured_lane(const struct op_config *config, const void *row) 
 
 static bool lanes_equal(const void *a, const void *b) {
   const struct lane *x = a, *y = b;
-  return x->lane_state == y->lane_state && text_equal(x->tasks, y->tasks);
+  return x->lane_state == y->lane_state && x->paused_at == y->paused_at &&
+         text_equal(x->tasks, y->tasks);
 }
 
 static enum ff_rc apply_lane(struct tx *tx, const void *copy, const void *original,
@@ -45,6 +46,7 @@ static enum ff_rc apply_lane(struct tx *tx, const void *copy, const void *origin
       copy ? tx_edit_lane(tx, copy) : definition_replace(tx, RECORD_KIND_lane, NULL, original);
   (void)error;
   lane->lane_state = wanted->lane_state;
+  lane->paused_at = wanted->paused_at;
   lane->tasks = wanted->tasks;
   return hold_recheck_lane(tx, lane);
 }

@@ -4,8 +4,10 @@
  * Global records. Nothing here touches an execution: a paused lane keeps its work as it is (LN-10).
  */
 #include "base/lines.h"
+#include "op/tx/vec.h"
 #include "op/access/access.h"
 #include "op/claim/set_keep.h"
+#include "op/edit_conflict.h"
 #include "op/op.h"
 #include "op/task/hold.h"
 #include "op/task/roster.h"
@@ -57,6 +59,7 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
   struct tx_scan scan;
   TRY(tx_scan_open(tx, INDEX_lane_by_id, &from, text_nonempty(a->cursor), limit + 1, &scan));
   struct ff_lane *page = ARENA_ARRAY(tx_arena(tx), struct ff_lane, limit);
+  VEC(struct ff_lane_pause) pauses = {0};
   size_t count = 0;
   for (;;) {
     const void *record = NULL;
@@ -66,8 +69,12 @@ static enum ff_rc list_run(struct tx *tx, const void *args, const void *prep, vo
       r->next_cursor = page[count - 1].lane_id;
       break;
     }
-    page[count++] = view_lane(record);
+    const struct lane *lane = record;
+    page[count++] = view_lane(lane);
+    if (lane->lane_state != FF_lane_state_active && lane->paused_at)
+      VEC_PUSH(tx_arena(tx), pauses, ((struct ff_lane_pause){lane->lane_id, lane->paused_at}));
   }
+  r->pauses = (struct ff_lane_pauses){pauses.items, pauses.count};
   r->lanes = (struct ff_lanes){page, count};
   return FF_OK;
 }
@@ -165,7 +172,11 @@ static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, voi
   if (text_present(a->expected_state) && !text_equal_c(a->expected_state, current))
     return error_set(e, FF_CODE_state_changed, "the queue is now %s, and no longer " TEXT_FMT,
                      current, TEXT_ARG(a->expected_state));
-  tx_edit_lane(tx, lane)->lane_state = state;
+  if (lane->lane_state != FF_lane_state_active)
+    TRY(edit_check_pause("queue", a->paused_at, lane->paused_at, TEXT_LIT(""), e));
+  struct lane *changed = tx_edit_lane(tx, lane);
+  changed->lane_state = state;
+  changed->paused_at = state == FF_lane_state_active ? 0 : tx_now(tx);
   return hold_recheck_lane(tx, lane);
 }
 

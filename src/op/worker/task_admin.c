@@ -4,6 +4,7 @@
 #include "base/lines.h"
 #include "op/access/access.h"
 #include "op/claim/candidates.h"
+#include "op/edit_conflict.h"
 #include "op/execution/task_and_queue.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
@@ -152,6 +153,7 @@ static enum ff_rc set_run(struct tx *tx, const void *args, const void *prep, voi
     return error_field(e, FF_CODE_task_not_found, "name", "no worker has registered this task");
   r->outcome = pauses == (task->paused_at != 0) ? FF_outcome_already_set : FF_outcome_set;
   if (r->outcome != FF_outcome_set) return FF_OK;
+  TRY(edit_check_pause("task", a->paused_at, task->paused_at, TEXT_LIT(""), e));
   tx_edit_registered_task(tx, task)->paused_at = pauses ? tx_now(tx) : 0;
   return pauses ? FF_OK : hold_recheck(tx, a->name);
 }

@@ -3,7 +3,7 @@ import { call } from '../../api/http';
 import { overview, REFRESH } from '../../api/live';
 import { setQueueState } from '../../api/runs';
 import { isUnlimited } from '../../api/session';
-import type { QueueState } from '../../api/types';
+import type { Queue } from '../../api/types';
 import { duration } from '../../lib/format';
 import { runsLink } from '../../lib/route';
 import { statusLabel, type Status } from '../../lib/status';
@@ -20,9 +20,10 @@ import { TimeToDrain, TrendChart } from './trend';
 
 const PAGE_SIZE = 1000;
 
-interface Queue {
-  lane_id: string;
-  state: QueueState;
+interface QueuePage {
+  lanes: Queue[];
+  pauses?: Pick<Queue, 'lane_id' | 'paused_at'>[];
+  next_cursor?: string;
 }
 
 const countOf = (queue: string, statuses: Status[]) => {
@@ -54,12 +55,12 @@ function BacklogCell({ lane_id: queue }: Queue) {
   );
 }
 
-const DrainDialog = ({ lane_id: queue, state }: Queue) => (
+const DrainDialog = ({ queue }: { queue: Queue }) => (
   <Dialog
-    title={`Drain queue ${queue}?`}
+    title={`Drain queue ${queue.lane_id}?`}
     confirm="Drain queue"
     danger
-    onSubmit={async () => (await setQueueState(queue, state, 'draining'), `Queue ${queue} is draining`)}
+    onSubmit={async () => (await setQueueState(queue, 'draining'), `Queue ${queue.lane_id} is draining`)}
   >
     <p>
       New submissions to this queue will fail until you resume it, and its scheduled runs will be skipped. Workers
@@ -69,20 +70,21 @@ const DrainDialog = ({ lane_id: queue, state }: Queue) => (
   </Dialog>
 );
 
-function QueueButtons({ lane_id: queue, state }: Queue) {
+function QueueButtons(queue: Queue) {
+  const { lane_id: name, state } = queue;
   const isActive = state === 'active';
   return (
     <>
       <ActionButton
         scope="operate"
-        subject={queue}
-        action={() => setQueueState(queue, state, isActive ? 'paused' : 'active')}
-        done={isActive ? `Paused queue ${queue}. Its runs wait until you resume it.` : `Resumed queue ${queue}`}
+        subject={name}
+        action={() => setQueueState(queue, isActive ? 'paused' : 'active')}
+        done={isActive ? `Paused queue ${name}. Its runs wait until you resume it.` : `Resumed queue ${name}`}
       >
         {isActive ? 'Pause' : 'Resume'}
       </ActionButton>
       {state !== 'draining' && (
-        <DialogButton scope="operate" subject={queue} dialog={<DrainDialog lane_id={queue} state={state} />}>
+        <DialogButton scope="operate" subject={name} dialog={<DrainDialog queue={queue} />}>
           Drain…
         </DialogButton>
       )}
@@ -143,11 +145,13 @@ function queueColumns(): Column<Queue>[] {
 }
 
 async function loadQueues(cursor: string | undefined, abort: AbortSignal) {
-  const page = await call<{ lanes: Queue[]; next_cursor?: string }>('list_lanes', { limit: PAGE_SIZE, cursor }, abort);
+  const page = await call<QueuePage>('list_lanes', { limit: PAGE_SIZE, cursor }, abort);
+  const pausedAt = new Map(page.pauses?.map(({ lane_id, paused_at }) => [lane_id, paused_at]));
+  const lanes = page.lanes.map((queue): Queue => ({ ...queue, paused_at: pausedAt.get(queue.lane_id) }));
   const isIdle = ({ lane_id, state }: Queue) => Number(state === 'active' && !countOf(lane_id, BACKLOG));
   // A short list keeps its order, so that its buttons don't move.
-  if (page.lanes.length > ROWS_PER_CLICK) page.lanes.sort((a, b) => isIdle(a) - isIdle(b));
-  return { lanes: page.lanes, next: page.next_cursor };
+  if (lanes.length > ROWS_PER_CLICK) lanes.sort((a, b) => isIdle(a) - isIdle(b));
+  return { lanes, next: page.next_cursor };
 }
 
 export function QueuesPage() {

@@ -1,5 +1,5 @@
 // The status and the buttons of a task, for the list and for the task's own page.
-import { setTaskPaused } from '../../api/runs';
+import { pauseTask, resumeTask } from '../../api/runs';
 import type { Task } from '../../api/types';
 import { isFlowTask } from '../../lib/format';
 import { ActionButton, DialogButton } from '../../ui/actions';
@@ -22,7 +22,7 @@ export const TaskButtons = ({ name, task }: { name: string; task: Task | undefin
       <ActionButton
         scope="operate"
         subject={name}
-        action={() => setTaskPaused(name, !task.paused)}
+        action={() => (task.paused ? resumeTask(name, task.paused_at) : pauseTask(name))}
         done={task.paused ? `Resumed ${name}` : `Paused ${name}. Its runs wait until you resume it.`}
       >
         {task.paused ? 'Resume' : 'Pause'}
