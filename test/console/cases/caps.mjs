@@ -256,6 +256,23 @@ test('the running runs of a worker are a lower bound above 1,000', async ({ ui, 
   await forEach(runs, (send) => send(complete()));
 });
 
+test('unpausing more than 1,000 runs does not end a pause that began after the preview', async ({ ui, server }) => {
+  const fraud = await server.submit('held', { key: 'fraud' });
+  const hold = async () => server.request(`runs/${await server.submit('held')}/pause`, {});
+  await forEach(numbered('', 1001), hold);
+  await ui.open('runs?task=held&status=paused');
+  await ui.click(ui.page.getByLabel('Select all on this page'));
+  await ui.press(/^Select all/);
+  await ui.press('Unpause…');
+  await ui.button('Unpause all matching runs', ui.dialog).waitFor();
+  await server.request('runs/fraud/pause', { reason: 'fraud review' });
+  const response = ui.page.waitForResponse(`**/${fraud}/unpause`); // the oldest run comes first
+  await ui.submit('Unpause all matching runs');
+  await response;
+  await ui.confirm('Stop');
+  assert.equal(await server.status('fraud'), 'paused');
+});
+
 test('the 1,001st queue, budget, quota and worker are on the next page', async ({ ui, page, server }) => {
   const names = numbered('zone-', 1001);
   const ids = numbered('ffffffff-ffff-4fff-8fff-ffffffff', 1001);

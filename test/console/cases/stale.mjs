@@ -1,6 +1,6 @@
 // Every button that changes something, against a double click, and on a stale page after a second operator has acted.
 import assert from 'node:assert/strict';
-import { test } from '../harness.mjs';
+import { test, until } from '../harness.mjs';
 import { approvedBy, ask, complete, fail, failStep, suspend } from '../server.mjs';
 
 /**
@@ -8,7 +8,7 @@ import { approvedBy, ask, complete, fail, failStep, suspend } from '../server.mj
  *
  * - `given` creates the subject, and returns the path of its page.
  * - `button` names the button, with NAME for the subject. If it opens a dialog, `fill` and `confirm` complete that.
- * - `select` ticks the subject's row first.
+ * - `select` ticks the subject's row first. `reveal` runs after the page has opened.
  * - `request` matches the URL that makes the change, and `done` the message after the first click.
  * - `meanwhile` is the second operator. The stale page then `reports` this, and `check` reads the `expected` state.
  */
@@ -24,7 +24,11 @@ function testAction(title, action) {
       for (const [label, text] of Object.entries(fill)) await ui.fill(new RegExp(`^${label}`), text);
       return ui.button(confirm, ui.dialog);
     };
-    await ui.open(await given(server, stale));
+    const open = async (name) => {
+      await ui.open(await given(server, name));
+      await action.reveal?.(ui, name);
+    };
+    await open(stale);
     await ui
       .button(new RegExp(`^${button.replace('NAME', stale)}`))
       .or(page.getByLabel(`Select ${stale}`))
@@ -39,7 +43,7 @@ function testAction(title, action) {
     assert.deepEqual(await check(server, stale), expected);
 
     // The second click arrives after the response, when another button can be under the pointer.
-    await ui.open(await given(server, clicked));
+    await open(clicked);
     const changes = [];
     const record = (sent) => request.test(sent.url()) && !/dry_run/.test(sent.postData()) && changes.push(sent);
     page.on('request', record);
@@ -414,6 +418,35 @@ testAction('pause a task', {
   expected: true,
 });
 
+const setTask = (state) => (server, name) => server.call('set_task_state', { name, state });
+const pauseAgain = (setState) => async (server, name) => {
+  await setState('active')(server, name);
+  await setState('paused')(server, name);
+};
+const resumeTask = {
+  given: async (server, name) => (await task(server, name), await setTask('paused')(server, name), `tasks/${name}`),
+  button: 'Resume NAME',
+  request: /\/(pause|resume)$/,
+  done: 'Resumed',
+  meanwhile: pauseAgain(setTask),
+  reports: 'paused again',
+  check: async (server, name) => (await server.request(`tasks/${name}`)).paused,
+  expected: true,
+};
+/** The same action in the overview's list of incidents. */
+const inOverview = (action, kind) => ({
+  ...action,
+  given: async (server, name) => (await action.given(server, name), ''),
+  button: `Resume ${kind} NAME`,
+  reveal: (ui, name) =>
+    until(`the overview shows ${name}`, async () => {
+      if (await ui.button(/^Show \d+ more/).count()) await ui.press(/^Show \d+ more/);
+      return ui.button(`Resume ${kind} ${name}`).count();
+    }),
+});
+testAction('resume a task that was paused again', resumeTask);
+testAction('overview: resume a task that was paused again', inOverview(resumeTask, 'task'));
+
 const setQueue = (state) => (server, lane_id) => server.call('set_lane_state', { lane_id, state });
 const queue = (state, stateMeanwhile) => ({
   given: async (server, name) => (await server.submit(name), await setQueue(state)(server, name), 'queues'),
@@ -426,6 +459,15 @@ const queue = (state, stateMeanwhile) => ({
 });
 testAction('pause a queue', { ...queue('active', 'draining'), button: 'Pause NAME', done: 'Paused queue' });
 testAction('resume a queue', { ...queue('paused', 'draining'), button: 'Resume NAME', done: 'Resumed queue' });
+const resumeQueue = {
+  ...queue('paused', 'paused'),
+  button: 'Resume NAME',
+  done: 'Resumed queue',
+  meanwhile: pauseAgain(setQueue),
+  reports: 'paused again',
+};
+testAction('resume a queue that was paused again', resumeQueue);
+testAction('overview: resume a queue that was paused again', inOverview(resumeQueue, 'queue'));
 testAction('drain a queue', {
   ...queue('active', 'paused'),
   button: 'Drain… NAME',
@@ -585,6 +627,7 @@ test('a bulk action that loses the network shows what remains, and can be repeat
   await ui.press('Cancel…');
   await ui.submit('Cancel 20 runs');
   await ui.shows('Cancelled 11 runs. The server is unreachable.', ui.dialog.getByRole('alert'));
+  assert(requests <= 11 + 4, `${requests} requests: only those in flight may follow the first error`);
   await page.unrouteAll({ behavior: 'wait' });
   await ui.confirm('Cancel 9 runs');
   assert.equal((await server.request('runs?task=cut-off&status=cancelled')).runs.length, 20);

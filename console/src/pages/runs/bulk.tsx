@@ -44,7 +44,7 @@ interface BulkAction {
   statuses: readonly Status[];
   command?: string[];
   /** Validates the dialog's fields. */
-  prepare: (field: (name: string) => string, target: Target) => Change;
+  prepare: (field: (name: string) => string, target: Target, previewedAt?: number) => Change;
   /** Set if the action is a retry or a rerun, whose plans the dialog shows. */
   retryOptions?: RetryOptions;
   takesReason?: boolean;
@@ -140,7 +140,8 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'operate',
     statuses: ['paused'],
     command: ['unpause'],
-    prepare: () => async (run) => (await unpauseRun(run)).status === 'paused' && 'still held by a paused task or queue',
+    prepare: (_field, _target, previewedAt) => async (run) =>
+      (await unpauseRun(run, previewedAt)).status === 'paused' && 'still held by a paused task or queue',
     note: 'This does not resume a paused task or queue.',
   },
   priority: {
@@ -172,6 +173,8 @@ type Target =
 
 interface Batch {
   runs: Run[];
+  /** The server's time when the runs of a filter were previewed. */
+  previewedAt?: number;
   /** Set if these runs are only a sample. */
   large?: LargeSelection;
   plans?: RetryPlan[];
@@ -206,7 +209,12 @@ const noFamilies = () => ({ descendants: new Set<string>(), largeParents: new Se
  * Asks the server for the plan of each run, and leaves out the children that a retried parent will resume.
  * `families` carries those children from one page to the next.
  */
-async function planRetries(batch: Batch, options: RetryOptions, abort: AbortSignal, families = noFamilies()) {
+async function planRetries(
+  batch: Batch,
+  options: RetryOptions,
+  abort: AbortSignal,
+  families = noFamilies(),
+): Promise<Batch> {
   const plans = new Map<string, RetryPlan>();
   const skipped = new Map<string, string>();
   await forEachConcurrently(batch.runs, abort, async ({ id, finished_at }) => {
@@ -281,7 +289,7 @@ interface Tally {
   /** The number of runs for which the server rejected the action, and the first such error. */
   rejected: number;
   rejection?: Error;
-  /** The runs of the last batch that got another error, such as a lost connection, and the error that ended the action. */
+  /** The rest of the last batch after another error, such as a lost connection, and that error. It ends the action. */
   unconfirmed: Run[];
   outage?: Error;
 }
@@ -296,18 +304,19 @@ async function changeRuns(
   const tally: Tally = { changed: 0, skips: {}, rejected: 0, unconfirmed: [] };
   let [processed, reportedAt] = [0, 0];
   const changeOne = async (run: Run) => {
+    if (tally.outage) return void tally.unconfirmed.push(run);
     try {
       const result = await change(run);
       if (typeof result === 'string') countEach([result], tally.skips);
       else tally.changed++;
     } catch (error) {
-      if (REJECTIONS.includes((error as ApiError).status)) {
-        tally.rejected++;
-        tally.rejection ??= error as Error;
-      } else {
+      if (!REJECTIONS.includes((error as ApiError).status)) {
         tally.unconfirmed.push(run);
         tally.outage ??= error as Error;
+        return;
       }
+      tally.rejected++;
+      tally.rejection ??= error as Error;
     }
     processed++;
     if (performance.now() - reportedAt < PROGRESS_INTERVAL_MS) return;
@@ -339,7 +348,7 @@ function remainderOf(batch: Batch, { unconfirmed }: Tally): Batch {
   if (batch.large || !unconfirmed.length) return batch;
   const ids = new Set(unconfirmed.map(({ id }) => id));
   const remains = (_: unknown, i: number) => ids.has(batch.runs[i].id);
-  return { runs: batch.runs.filter(remains), plans: batch.plans?.filter(remains) };
+  return { runs: batch.runs.filter(remains), plans: batch.plans?.filter(remains), previewedAt: batch.previewedAt };
 }
 
 function commandFor(action: BulkAction, target: Target, { runs, large }: Batch): string[] | null {
@@ -426,7 +435,7 @@ export function BulkDialog(props: { action: BulkActionName; target: Target; onDo
   }, []);
 
   async function apply(field: (name: string) => string): Promise<Outcome> {
-    const change = action.prepare(field, target);
+    const change = action.prepare(field, target, batch!.previewedAt);
     setProgress(0);
     const tally = await changeRuns(
       readBatches(batch!, target, action, abort.signal),

@@ -27,27 +27,27 @@ export async function* readPages(parameters: URLSearchParams, abort: AbortSignal
  * Leaves out the runs that are created from now on, so that the action ends. It also leaves out those that finish from
  * now on, so that a retried run isn't selected again when it fails. Parents come before their children.
  */
-async function freezeSelection(filter: URLSearchParams, statuses: Status[], abort: AbortSignal) {
-  const { now_ms } = await call<{ now_ms: number }>('server_time_ms', {}, abort);
+function freezeSelection(filter: URLSearchParams, statuses: Status[], previewedAt: number) {
   const parameters = new URLSearchParams(filter);
   const isFinished = !UNFINISHED.some((status) => statuses.includes(status));
   for (const name of isFinished ? ['created_to', 'finished_to'] : ['created_to'])
-    parameters.set(name, String(Math.min(now_ms + 1, Number(filter.get(name) ?? Infinity))));
+    parameters.set(name, String(Math.min(previewedAt + 1, Number(filter.get(name) ?? Infinity))));
   parameters.set('order', 'oldest');
   return parameters;
 }
 
-/** Returns up to a page of runs, and `large` if more match. */
+/** Returns up to a page of runs, the server's time, and `large` if more runs match. */
 export async function previewSelection(filter: URLSearchParams, abort: AbortSignal) {
   const runs: Run[] = [];
   for await (const page of readPages(filter, abort)) if (runs.push(...page) > PAGE_SIZE) break;
-  if (runs.length <= PAGE_SIZE) return { runs };
+  const { now_ms: previewedAt } = await call<{ now_ms: number }>('server_time_ms', {}, abort);
+  if (runs.length <= PAGE_SIZE) return { runs, previewedAt };
   const statuses = filter.get('status')!.split(',') as Status[];
   const { counts, more = [] } = await countRuns(filter, abort);
   const large: LargeSelection = {
-    parameters: await freezeSelection(filter, statuses, abort),
+    parameters: freezeSelection(filter, statuses, previewedAt),
     count: Math.max(runs.length, total(counts, statuses)),
     isLowerBound: more.some((status) => statuses.includes(status)),
   };
-  return { runs: runs.slice(0, PAGE_SIZE), large };
+  return { runs: runs.slice(0, PAGE_SIZE), previewedAt, large };
 }
