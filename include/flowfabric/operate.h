@@ -179,12 +179,14 @@ FF_OPERATION(dismiss_run, .summary = "Marks an unsuccessful run as no longer wan
  *
  * Outcome: promoted.
  *
- * Errors: execution_not_found; execution_not_eligible (the run has another status).
+ * Errors: execution_not_found; execution_not_eligible (the run has another status); state_changed (the run's backoff
+ * began after `retrying_since`).
  */
 struct ff_retry_now_args {
   uint32_t size;
   struct ff_str execution_id;
   bool end_delay FF_OMIT_EMPTY;
+  int64_t retrying_since FF_OMIT_EMPTY; /* the run's last_transition_at as the caller saw it; 0 = any backoff */
 };
 struct ff_retry_now_result {
   struct ff_memory *memory;

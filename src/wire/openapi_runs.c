@@ -185,7 +185,7 @@ static void put_details(struct wanted *w, struct buffer *out) {
            ",\"progress\":{\"type\":\"object\",\"properties\":{\"percent\":" COUNT
            ",\"message\":" TEXT "}},\"approvals\":" LIST_OF(REF("run_approval"))
            ",\"created_at\":" COUNT ",\"started_at\":" COUNT ",\"finished_at\":" COUNT
-           ",\"resumes_at\":" COUNT ",\"error\":" REF("run_error"));
+           ",\"resumes_at\":" COUNT ",\"retrying_since\":" COUNT ",\"error\":" REF("run_error"));
   buffer_append_c(
       out, ",\"cause\":" REF("run_error") ",\"step\":" REF("run_current_step")
       ",\"max_attempts\":" COUNT ",\"throttled_by\":" TEXT ",\"child_count\":" COUNT

@@ -185,6 +185,8 @@ void run_write_details(struct buffer *out, const struct ff_execution *x,
   put_time(out, "started_at", x->started_at);
   put_time(out, "finished_at", x->completed_at);
   put_time(out, "resumes_at", x->delay_until);
+  if (details->status == FF_run_status_retrying)
+    put_time(out, "retrying_since", x->last_transition_at);
   put_error(out, details->error_type, details->error_message, details->error_details);
   put_reason(out, x);
   if (details->dismissed)

@@ -84,6 +84,7 @@ static const struct rule rules[] = {
     {"put_schedule.dynamic", ANY, 0, NULL, 0}, /* dynamic_schedules.ff */
     {"put_schedule.start_at", ANY, 0, NULL, 0}, /* calendars.ff */
     {"put_schedule.end_at", ANY, 0, NULL, 0},
+    {"retry_now.retrying_since", ANY, 0, NULL, 0},
     {"retry_now.end_delay", ANY, 0, NULL, 0}, /* start_now.ff */
     {"delete_schedule.keep_declared", ANY, 0, NULL, 0},
     {"note", TEXT, 1024, NULL, 0},

@@ -76,7 +76,9 @@ export const previewRetry = (id: string, options: RetryOptions, abort: AbortSign
   post<RetryPlan>(`${runPath(id)}/retry`, { ...options, dry_run: true }, abort);
 export const retryRun = (id: string, options: RetryOptions = {}) =>
   post(`${runPath(id)}/retry`, { ...options, by: actor() });
-export const retryNow = (id: string) => post(`${runPath(id)}/retry-now`);
+/** The server rejects a backoff that began after `retrying_since`. */
+export const retryNow = (run: Run, retrying_since = run.retrying_since) =>
+  post(`${runPath(run.id)}/retry-now`, { retrying_since });
 /** With `status`, the server rejects a run whose status isn't in that comma-separated list. */
 export const cancelRun = (id: string, reason: string, status?: string) =>
   post(`${runPath(id)}/cancel`, { reason: reason || 'Cancelled from the console', status });

@@ -43,6 +43,7 @@ export interface Run extends RunName {
   started_at?: number;
   finished_at?: number;
   resumes_at?: number;
+  retrying_since?: number;
 }
 
 export interface RunWarning {

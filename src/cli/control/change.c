@@ -29,6 +29,7 @@ struct run_name {
 struct seen_run {
   int64_t finished_at; /* 0 = unknown */
   bool is_unstarted;
+  int64_t last_transition_at; /* 0 = unknown */
 };
 
 /* Begun with the first item, so that a question answered with no leaves no document. */
@@ -57,6 +58,11 @@ static struct seen_run seen_run_at(const struct change *change, size_t index) {
 
 int64_t cli_change_finished_at(const struct change *change, size_t index) {
   int64_t seen = seen_run_at(change, index).finished_at;
+  return seen ? seen : change->named_at;
+}
+
+int64_t cli_change_last_transition_at(const struct change *change, size_t index) {
+  int64_t seen = seen_run_at(change, index).last_transition_at;
   return seen ? seen : change->named_at;
 }
 
@@ -231,7 +237,9 @@ static bool collect(void *user, const struct ff_execution *execution) {
   }
   if (change->dry_run && !change->previews) show_chosen(change, execution);
   if (change->count_selected) change->count_selected(change, execution);
-  add_id(change, execution->execution_id.text, (struct seen_run){execution->completed_at});
+  add_id(change, execution->execution_id.text,
+         (struct seen_run){.finished_at = execution->completed_at,
+                           .last_transition_at = execution->last_transition_at});
   return true;
 }
 
@@ -246,6 +254,8 @@ static int add_listed_run(struct change *change, const char *line) {
   const struct json *completed_at = is_json ? json_member(run, "completed_at") : NULL;
   bool has_id = id && id->type == JSON_STRING;
   if (completed_at && !json_i64(completed_at, &seen.finished_at)) seen.finished_at = 0;
+  const struct json *changed_at = is_json ? json_member(run, "last_transition_at") : NULL;
+  if (changed_at && !json_i64(changed_at, &seen.last_transition_at)) seen.last_transition_at = 0;
   seen.is_unstarted = has_id && json_member(run, "created_at") && !json_member(run, "started_at") &&
                       !completed_at;
   int code = has_id ? add_name(change, arena_text(&arena, id->text).ptr, seen) : CLI_OK;

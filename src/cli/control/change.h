@@ -81,6 +81,8 @@ bool cli_is_handler_task(struct ff_str task);
 const char *cli_change_id(const struct change *, size_t index);
 /* The latest time at which the run can have finished if it is still as the user saw it. 0 = unknown. */
 int64_t cli_change_finished_at(const struct change *, size_t index);
+/* The same for the run's last change of state. */
+int64_t cli_change_last_transition_at(const struct change *, size_t index);
 /* Calls `apply` again, under a new index, for a run that it left unchanged. */
 void cli_change_repeat(struct change *, size_t index);
 /* Waits for the runs before this index. Afterwards, `apply` may print and change shared data. */

@@ -211,6 +211,7 @@ static enum ff_rc apply_retry(struct change *change, size_t index, struct ff_err
 static enum ff_rc apply_retry_now(struct change *change, size_t index, struct ff_error *error) {
   struct ff_retry_now_args args = {FF_SIZES(retry_now), ff_text(cli_change_id(change, index))};
   struct ff_retry_now_result result;
+  args.retrying_since = cli_change_last_transition_at(change, index);
   enum ff_rc rc = ff_retry_now(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
   cli_change_print(change, "retry_now", index, "queued", &result);

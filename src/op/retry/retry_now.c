@@ -57,6 +57,10 @@ static enum ff_rc run(struct tx *tx, const void *args, const void *prep, void *r
     return error_set(e, FF_CODE_execution_not_eligible,
                      "the run's status is %s; only a run that is retrying has a backoff to skip",
                      ff_word(FF_WORD_run_status, status));
+  if (a->retrying_since && read->last_transition_at > a->retrying_since)
+    return error_set(e, FF_CODE_state_changed,
+                     "the run has been retried in the meantime; review it before you use "
+                     "another attempt");
   TRY(read->steps_tracked ? steps_load_open(tx, read, false, &steps)
                           : steps_load_all(tx, read, &steps));
   struct execution *x = tx_edit_execution(tx, read);

@@ -32,6 +32,7 @@ const ACTIONS = {
     confirm: 'Cancel 1 run',
   }),
   retry: () => ({ button: 'Retry…', confirm: 'Retry' }),
+  retry_now: () => ({ button: 'Retry now' }),
   dismiss: () => ({ button: 'Dismiss…', confirm: 'Dismiss 1 run' }),
   pause: () => ({ button: 'Pause…', confirm: 'Pause 1 run' }),
   unpause: () => ({ button: 'Unpause' }),

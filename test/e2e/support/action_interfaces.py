@@ -40,6 +40,9 @@ class Http:
     def retry(self, **fields: Any) -> Outcome:
         return self.act("retry", **fields)
 
+    def retry_now(self, **fields: Any) -> Outcome:
+        return self.act("retry-now", **fields)
+
     def dismiss(self, **fields: Any) -> Outcome:
         return self.act("dismiss", **fields)
 
@@ -130,6 +133,11 @@ class CommandLine:
 
     def retry(self, finished_at: int) -> Outcome:
         return self.change_listed("retry", finished_at)
+
+    def retry_now(self, retrying_since: int) -> Outcome:
+        listed = json.loads(run_ff(self.world, "list", "--key", self.world.name, "-o", "jsonl").stdout)
+        assert "last_transition_at" in listed, listed
+        return self.ff("retry", "--now", "--stdin", stdin=json.dumps(listed | {"last_transition_at": retrying_since}))
 
     def dismiss(self, finished_at: int) -> Outcome:
         return self.change_listed("dismiss", finished_at)

@@ -40,8 +40,8 @@ class World:
 
     # ---- `given` ----
 
-    def given_queued(self) -> None:
-        task = {"name": self.name, "queue": self.name, "definition": "v1", "input_schema": SCHEMA}
+    def given_queued(self, **options: Any) -> None:
+        task = {"name": self.name, "queue": self.name, "definition": "v1", "input_schema": SCHEMA, **options}
         worker = {"worker": self.name, "protocol": 1, "lease_ms": HOUR_MS, "tasks": [task]}
         self.request("POST", "/v1/worker/register", worker)
         body = {"task": self.name, "queue": self.name, "key": self.name, "input": {"count": 1}}
@@ -52,6 +52,11 @@ class World:
         self.given_queued()
         self.fail()
         self.seen["finished_at"] = self.run()["finished_at"]
+
+    def given_retrying(self) -> None:
+        self.given_queued(retries=5, backoff={"type": "fixed", "delay_ms": HOUR_MS})
+        self.fail(failure_class="transient")
+        self.seen["retrying_since"] = self.run()["retrying_since"]
 
     def given_paused(self) -> None:
         self.given_queued()
@@ -106,14 +111,17 @@ class World:
         worker = {"worker_id": self.name, "worker_instance_id": self.name, "lease_ttl_ms": HOUR_MS}
         self.handle = self.server.call("claim_task", lane_ids=[self.name], **worker)["task"]["handle"]
 
-    def fail(self) -> None:
+    def fail(self, failure_class: str = "permanent") -> None:
         time.sleep(0.002)  # two outcomes differ only in their time in milliseconds
         self.claim()
-        self.server.call("fail", handle=self.handle, reason="broken", failure_class="permanent")
+        self.server.call("fail", handle=self.handle, reason="broken", failure_class=failure_class)
 
     def complete(self) -> None:
         self.claim()
         self.server.call("complete", handle=self.handle)
+
+    def fail_attempt(self) -> None:
+        self.fail(failure_class="transient")
 
     def pause_again(self) -> None:
         self.request("POST", f"/v1/runs/{self.seen['id']}/unpause", {})

@@ -75,7 +75,7 @@ function Actions({ data }: { data: RunData }) {
             <ActionButton
               scope="operate"
               class="primary"
-              action={() => retryNow(run.id)}
+              action={() => retryNow(run)}
               done="The next attempt is queued"
             >
               Retry now

@@ -109,7 +109,7 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'operate',
     statuses: ['retrying'],
     command: ['retry', '--now'],
-    prepare: () => (run) => retryNow(run.id),
+    prepare: (_field, _target, previewedAt) => (run) => retryNow(run, previewedAt),
   },
   dismiss: {
     button: 'Dismiss…',
