@@ -88,32 +88,37 @@ test("an immediate handler can stop a hung step", async (context) => {
   await stopped.opened;
 });
 
-test("the handler of a cancelled run waits for its running steps, and cleanup is not aborted", async (context) => {
+test("the handler of a cancelled run waits for its running steps", async (context) => {
   const { app, clock } = await setUp(context);
-  const [hasBegun, isAborted, mayReturn] = [gate(), gate(), gate()];
+  const [hasBegun, mayReturn] = [gate(), gate()];
   let seen: unknown;
-  const order = app.task("order", async (task) => {
-    const watch = ({ signal }: Step) => (signal.addEventListener("abort", isAborted.open), isAborted.opened);
-    const unlock = ({ signal }: Step) => mayReturn.opened.then(() => signal.aborted);
-    const charge = () => (hasBegun.open(), mayReturn.opened.then(() => "receipt"));
-    await Promise.all([
-      task.step("watch", watch),
-      task.step("unlock", unlock, { cleanup: true }),
-      task.step("charge", charge),
-    ]);
-  });
-  order.afterFailure((_, { stepResult, interrupted }) => {
-    seen = [stepResult("charge"), stepResult("unlock"), interrupted];
-  });
+  const charge = () => (hasBegun.open(), mayReturn.opened.then(() => "receipt"));
+  const order = app.task("order", (task) => task.step("charge", charge));
+  order.afterFailure((_, { stepResult, interrupted }) => void (seen = [stepResult("charge"), interrupted]));
   await clock.advance();
   const run = await order.submit();
   await hasBegun.opened;
   await run.cancel();
-  await isAborted.opened;
   await clock.advance();
   mayReturn.open();
   await until(() => seen);
-  assert.deepEqual(seen, ["receipt", false, ["watch"]]);
+  assert.deepEqual(seen, ["receipt", []]);
+});
+
+test("cancelling a run without a handler aborts its steps, but not its cleanup", async (context) => {
+  const { app } = await setUp(context);
+  const [hasBegun, isAborted] = [gate(), gate()];
+  const watch = ({ signal }: Step) => (signal.addEventListener("abort", isAborted.open), isAborted.opened);
+  let cleanupSignal: AbortSignal | undefined;
+  const unlock = ({ signal }: Step) => ((cleanupSignal = signal), hasBegun.open(), isAborted.opened);
+  const order = app.task("order", async (task) => {
+    await Promise.all([task.step("watch", watch), task.step("unlock", unlock, { cleanup: true })]);
+  });
+  const run = await order.submit();
+  await hasBegun.opened;
+  await run.cancel();
+  await isAborted.opened;
+  assert.equal(cleanupSignal?.aborted, false);
 });
 
 test("a stopping worker warns about a step that it abandons", async (context) => {
