@@ -46,7 +46,7 @@ interface ScheduleDetails {
 }
 
 const SKIP_REASONS: Record<string, string> = {
-  missed: 'FlowFabric was not running',
+  missed: 'FlowFabric or its store was unavailable',
   overlap: 'Previous run had not finished',
   paused: 'Schedule was paused',
   refused: 'Queue was draining',

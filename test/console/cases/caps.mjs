@@ -273,6 +273,18 @@ test('unpausing more than 1,000 runs does not end a pause that began after the p
   assert.equal(await server.status('fraud'), 'paused');
 });
 
+test('cancelling all matching runs skips failure handlers', async ({ ui, server }) => {
+  await server.submit('sale.after_failure', { key: 'refund', queue: 'sales' });
+  await forEach(numbered('sale-', 60), (key) => server.submit('sale', { key, queue: 'sales' }));
+  await ui.open('runs?queue=sales&status=queued');
+  await ui.click(ui.page.getByLabel('Select all on this page'));
+  await ui.press(/^Select all/);
+  await ui.press('Cancel…');
+  await ui.submit(/^Cancel \d+/);
+  await ui.page.getByText('failure handlers only if').waitFor();
+  assert.equal(await server.status('refund'), 'queued');
+});
+
 test('the 1,001st queue, budget, quota and worker are on the next page', async ({ ui, page, server }) => {
   const names = numbered('zone-', 1001);
   const ids = numbered('ffffffff-ffff-4fff-8fff-ffffffff', 1001);

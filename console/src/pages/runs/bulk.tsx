@@ -73,6 +73,10 @@ function cancellableStatuses(run: Run, target: Target): string {
   return selected || statuses.join();
 }
 
+/** Handlers share their task's queue, and cancelling a handler leaves the failed run's effects in place. */
+const isSparedHandler = (run: Run, { filter }: Target) =>
+  filter && !filter.task && run.task?.endsWith('.after_failure');
+
 /** The reasons for which the server leaves a run out of a bulk retry. */
 const SKIP_REASONS: Record<string, string> = {
   ...DISMISSALS,
@@ -162,7 +166,10 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'submit',
     statuses: UNFINISHED,
     command: ['cancel'],
-    prepare: (field, target) => (run) => cancelRun(run.id, field('reason'), cancellableStatuses(run, target)),
+    prepare: (field, target) => async (run) =>
+      isSparedHandler(run, target)
+        ? 'a filter cancels failure handlers only if it names their task'
+        : cancelRun(run.id, field('reason'), cancellableStatuses(run, target)),
     takesReason: true,
   },
 };
