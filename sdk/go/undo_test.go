@@ -100,10 +100,10 @@ func TestImmediateHandlerCanStopAHungStep(t *testing.T) {
 
 func TestHandlerWaitsForARunningStepAndReadsItsLateResult(t *testing.T) {
 	var j journal
-	task := job("order", nil, func(ctx context.Context) error {
-		return errorOf(ff.Step(ctx, "charge", func(ctx context.Context) (string, error) {
+	task := job("order", nil, func(taskCtx context.Context) error {
+		return errorOf(ff.Step(taskCtx, "charge", func(context.Context) (string, error) {
 			j.add("start")
-			<-ctx.Done()
+			<-taskCtx.Done()
 			time.Sleep(100 * time.Millisecond)
 			return "ch_1", nil
 		}))

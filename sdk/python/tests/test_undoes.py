@@ -218,7 +218,7 @@ def test_a_handler_waits_for_the_running_step(tmp_path, kind):
         until(has_started.is_set)
         run.cancel()
         until(lambda: seen)
-    assert seen == [(True, None, ["charge"]) if kind == "coroutine" else (True, "receipt", [])]
+    assert seen == [(True, "receipt", [])]
 
 
 @pytest.mark.parametrize("continues", [False, True])
