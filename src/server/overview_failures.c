@@ -115,7 +115,7 @@ static bool continue_pass(struct overview_parts *p, struct ff_count_runs_args ar
     replace_tally(&c->previous, c->pass);
     c->pass = NULL;
   }
-  /* A failure that is newer than the previous pass can leave the head before the next pass starts. */
+  /* A failure that is newer than the previous pass can leave the head before a new pass starts. */
   bool is_partial = !c->previous || newest_failure(head) > newest_failure(c->previous);
   merge_tally(head, c->pass);
   merge_tally(head, c->previous);

@@ -8,7 +8,7 @@ sed 's/^    "program": \[\],/    "program": ["daemon"],/' "$SOURCE_DIR/tool/chec
 
 echo '#include "server/server.h"' >src/api/planted.c
 echo 'void f(void) { ff_open(0, 0, 0, 0); }' >src/server/planted.c
-echo 'void f(void) { ff_submit_async(0, 0, 0, 0, 0); }' >src/engine/common/planted.c
+echo 'void planted_submit(void) { ff_submit_async(0, 0, 0, 0, 0); }' >src/engine/common/planted.c
 echo 'void *address = ff_clear;' >src/wire/planted.c
 echo 'void engine_close(void *);' >src/store/planted.c
 echo 'extern unsigned api_forks;' >src/client/planted.c
@@ -19,12 +19,12 @@ static void engine_close(struct ff_call *call) { call->ff_close("ff_close()"); }
 END
 cat >src/engine/common/planted_core.c <<'END'
 #include "op/trait/grants/grant.h"
-void *code = &op_code_claim_execution, *function = cascade_completion_run;
-void f(void) { run_step(0, OP_renew_lease, 0, 0, 0); }
+void *planted_code = &op_code_claim_execution, *planted_function = cascade_completion_run;
+void planted_step(void) { run_step(0, OP_renew_lease, 0, 0, 0); }
 bool is_no_call(int op) { return op == OP_fail_execution; }
 END
 echo 'void f(void) { ff_claim_for_worker_async(0, 0, 0, 0, 0); }' >src/worker/planted_core.c
-echo 'bool f(struct op_config *c) { return c->shard_count; }' >src/engine/common/planted_shards.c
+echo 'bool planted_shards(struct op_config *c) { return c->shard_count; }' >src/engine/common/planted_shards.c
 echo '#include "wire/rest/events.h"' >>src/server/request.c
 echo '#include "op/flow/flow.h"' >src/op/execution/planted.c
 echo 'static void f(void) { run_create(0, 0, 0, 0); hook_run_ended(0, 0, 0); }' >src/op/step/planted.c
