@@ -39,7 +39,7 @@ def wait_command(kind: str, turn: int, *, lists_all: bool) -> dict[str, Any]:
 
 
 def count_statements(proxy: Proxy, port: int, lease: str, kind: str, *, lists_all: bool) -> int:
-    """Returns the lowest count of a wait, because cold caches can only add statements."""
+    """Returns the lowest count of a wait. The first wait is left out, because its caches are cold."""
     counts = []
     with contextlib.closing(Client(port)) as client:
         for turn in range(TAKEN):
@@ -48,7 +48,7 @@ def count_statements(proxy: Proxy, port: int, lease: str, kind: str, *, lists_al
             [result] = client.request("/v1/worker/commands", {"worker": "w", "commands": [command]})["results"]
             counts.append(proxy.take_statement_count())
             assert result["step"]["value"] == turn, result
-    return min(counts)
+    return min(counts[1:])
 
 
 def count_reads(database: Postgres | Valkey) -> list[int]:
