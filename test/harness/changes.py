@@ -9,7 +9,7 @@ from pathlib import Path
 from catalog import list_commands
 from stage import ROOT
 
-DOCS = re.compile(r"doc/.*|.*\.md")
+DOCS = re.compile(r"doc/.*|.*\.md|bench/results\.json")  # only the pages read the recorded figures
 TEST_SOURCE = re.compile(r"(test/(?!harness/)|sdk/python/tests/).*\.(py|sh|c)")
 
 

@@ -87,6 +87,7 @@ class Project:
         return done.stderr + done.stdout
 
     def commit(self, path, line="# edited"):
+        (self.root / path).parent.mkdir(exist_ok=True)
         with (self.root / path).open("a") as file:
             print(line, file=file)
         self.git("add .")
@@ -149,6 +150,7 @@ def unaffected_stages_are_kept(work):
     project = Project(work)
     first = project.commit("test/shared.sh")
     project.dev("release", 0)
+    project.commit("bench/results.json")
     second = project.commit("README.md")
     summary = project.dev("release", 0)
     assert project.steps() == ["check", "docs/README", "docs/guide"]
