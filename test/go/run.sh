@@ -63,7 +63,7 @@ case $part in
   sagas) python3 "$conformance/saga_programs.py" "$@" "$driver" sagas ;;
   saga_recovery) python3 "$conformance/recovery_programs.py" "$@" "$driver" sagas ;;
   behavior_tables | default_rules) python3 "$conformance/$part.py" "$@" "$driver" sagas ;;
-  # doc/guides/workers.md lists these differences.
+  # doc/reference/worker-behavior.md lists these differences.
   rules) python3 "$conformance/worker_rules.py" --without isolation --without freezing --without hung_slots \
     "$@" "$driver" rules ;;
   counts)

@@ -63,6 +63,6 @@ class Fleet:
 
     def subscribers(self, event: str, now: int) -> list[str]:
         current, newest = VERSIONS[self.version].subscribers(event), VERSIONS[max(VERSIONS)].subscribers(event)
-        # Exception: guides/workers.md#newest-workers-stop
+        # Exception: reference/worker-behavior.md#newest-workers-stop
         may_be_restarting = now < self.rolled_back_at + RESTART_WINDOW
         return sorted(newest if may_be_restarting and current <= newest else current)
