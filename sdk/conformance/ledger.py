@@ -176,7 +176,7 @@ class Audit:
             yield Violation("happened twice", name)
         if status != "completed":
             yield Violation("not saved", name, f"is {status}")
-        # Exception: guides/cancellation.md#slow-child-cleanup
+        # Exception: reference/retries-and-warnings.md#slow-child-cleanup
         waiting = parents if self._seen.cancel_took_s < CHILD_GRACE_S else ()
         for undone in [name, *(parent["id"] for parent in waiting if parent["op"] == "children")]:
             if any(undo.started < completed[-1].ended for undo in self._calls[f"undo {undone}"]):
@@ -190,7 +190,7 @@ class Audit:
         """A failure in another branch interrupts cleanup that outlasts the grace period. A cancellation never does."""
         if self._saga.is_hasty:  # Exception: reference/guarantees.md#late-call
             return any(entry["event"] == "error" for entry in self._seen.entries[: repeat.started])
-        # Exception: guides/cancellation.md#parent-fails-during-cleanup. Even then, a marked step runs to its end.
+        # Exception: reference/retries-and-warnings.md#parent-fails-during-cleanup. Even then, a marked step runs to its end.
         is_marked = next(parent["marked"] for parent in reversed(parents) if parent["op"] == "saga")
         is_retried_child = len(self._runs_of(parents)) > 1 and self._seen.retried_at > 0
         return is_retried_child and (first.outcome == "end" or not is_marked)

@@ -144,7 +144,7 @@ class Run:
     invocations: int = 0
     is_discarded: bool = False
     dismissal: str | None = None  # counts only after an unsuccessful ending
-    may_be_superseded: bool = False  # Exception: guides/unique-runs.md#holding-a-key
+    may_be_superseded: bool = False  # Exception: rules/run.md#holding-a-key
     is_replaced: bool = False  # the next submission of its key had on_conflict="replace"
     is_paused: bool = False
     has_left_line: bool = False  # a pause or an edit may have changed its turn
@@ -214,7 +214,7 @@ class Key:
     until: str | int | None
     window_end: int  # of the duration in `until`, or else of the default window
     remembered_until: int
-    may_be_forgotten: bool = False  # Exception: guides/unique-runs.md#holding-a-key
+    may_be_forgotten: bool = False  # Exception: rules/run.md#holding-a-key
 
     def is_held(self, now: int, own_until: str | int | None = None) -> bool:
         match own_until or self.until:

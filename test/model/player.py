@@ -264,7 +264,7 @@ class Player:
             self.model.submit(request, response)
 
     def detect_forgotten_key(self, request: Request, response: Response) -> None:
-        # Exception: guides/unique-runs.md#holding-a-key
+        # Exception: rules/run.md#holding-a-key
         key, run = self.model.key_of(request), self.model.holder(request)
         is_uncertain = key and run is key.run and key.may_be_forgotten
         if not is_uncertain or not response.run_id or self.model.find(response.run_id):
