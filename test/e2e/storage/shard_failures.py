@@ -85,7 +85,7 @@ def check_batch(server, node):
 
 
 def check_find_advice(origin: str, run_id: str) -> None:
-    """Exception: guides/valkey-cluster.md#find-while-shard-is-down"""
+    """Exception: reference/stores.md#find-while-shard-is-down"""
     try:
         App(origin, outage_timeout=0).find(run_id)
     except ServerAway as outage:
