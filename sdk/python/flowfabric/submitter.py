@@ -99,7 +99,7 @@ class Submitter[**P, R]:
 
         Args:
             key: Makes submitting idempotent. Submitting the same task with the same key returns the existing run, until
-                that run has finished and is at least a day old.
+                a day after that run has finished.
             queue: The queue to use instead of the task's. A worker must list it in `queues`, unless it is the queue of
                 one of the worker's tasks.
             priority: Runs with a higher priority leave their queue first. Defaults to 0.
