@@ -227,13 +227,39 @@ bool cli_is_handler_task(struct ff_str task) {
          text_equal(text_of(task.ptr + task.len - suffix.len, suffix.len), suffix);
 }
 
+/* Cancelling a handler or its descendant leaves the failed run's effects in place, so a filter must name the handler's
+ * task to select it. The console's spared.ts has the same rule. Sets change->code if it cannot read the ancestors. */
+static bool is_part_of_handler(struct change *change, const struct ff_execution *execution) {
+  if (cli_is_handler_task(execution->execution_kind))
+    return !(change->selection.given & 1U << CLI_SELECT_KIND);
+  const struct ff_run_details *details = change->selection.details;
+  if (!details || !details->parent.text[0]) return false;
+  if (strcmp(details->parent.text, change->last_parent.text) == 0)
+    return change->last_parent_is_in_handler;
+  struct ff_describe_run_args args = *FF_WITH(
+      describe_run, .execution_id = ff_text(execution->execution_id.text), .with_ancestors = true);
+  struct ff_describe_run_result run;
+  struct ff_error error = {0};
+  if (ff_describe_run(change->cli->engine, &args, &run, &error) != FF_OK) {
+    change->code = cli_fail_about(change->cli, execution->execution_id.text, &error);
+    return true;
+  }
+  bool found = false;
+  for (size_t i = 0; i < run.ancestors.count; i++)
+    found |= cli_is_handler_task(run.ancestors.items[i].task);
+  if (run.outcome == FF_outcome_ok) {
+    change->last_parent = details->parent;
+    change->last_parent_is_in_handler = found;
+  }
+  ff_clear(&run);
+  return found;
+}
+
 static bool collect(void *user, const struct ff_execution *execution) {
   struct change *change = user;
-  /* Handlers share their task's queue, and cancelling a handler leaves the failed run's effects in place. */
-  if (change->apply == apply_cancel && !(change->selection.given & 1U << CLI_SELECT_KIND) &&
-      cli_is_handler_task(execution->execution_kind)) {
+  if (change->apply == apply_cancel && is_part_of_handler(change, execution)) {
     change->spared_handlers++;
-    return true;
+    return change->code == CLI_OK;
   }
   if (change->dry_run && !change->previews) show_chosen(change, execution);
   if (change->count_selected) change->count_selected(change, execution);
@@ -496,12 +522,14 @@ static int change_open(struct change *change) {
   bool filter = change->selection.given;
   if (filter) {
     change->selection.args.with_details |= change->dry_run && change->cli->format == CLI_TABLE;
+    change->selection.args.with_details |= change->apply == apply_cancel; /* for the parents */
     int code = cli_select(change->cli, &change->selection, INT64_MAX, collect, change, NULL);
+    if (code == CLI_OK) code = change->code;
     if (code == CLI_OK && change->spared_handlers)
       cli_note(change->cli,
-               "ff: note: %zu failure handler%s skipped; to cancel handlers, pass their IDs or "
-               "--task NAME.after_failure",
-               change->spared_handlers, change->spared_handlers == 1 ? "" : "s");
+               "ff: note: %zu skipped because they are failure handlers or their descendants; to "
+               "cancel them, pass their IDs, or select handlers with --task NAME.after_failure",
+               change->spared_handlers);
     if (code == CLI_OK) code = confirm_found(change);
     if (code != CLI_OK) return code;
   }
@@ -656,7 +684,8 @@ const struct cli_verb cli_verb_cancel = {
         "Cancelling a run twice is harmless. The run of a registered task is also\n"
         "dismissed, even if it has already failed. See `ff help dismiss`. Without\n"
         "--status, a filter selects only unfinished runs. It skips failure handlers\n"
-        "unless you pass --task NAME.after_failure, so that their undos still run.\n"
+        "and their descendants, so that undos still run. To cancel those runs, pass\n"
+        "their IDs, or select the handlers with --task NAME.after_failure.\n"
         "\n"
         "With --ask, the run's next step reports the cancellation, so the task can run\n"
         "cleanup steps before it stops. See `ff help step`." BULK_NOTES,

@@ -63,7 +63,9 @@ struct change {
   int64_t named_at;             /* the store's time when the user gave the IDs; 0 = unknown */
   struct ff_id current[CALLERS_MAX]; /* the runs that are being changed, by index modulo CALLERS_MAX */
   size_t changed, passed, moved;
-  size_t spared_handlers;  /* failure handlers that the filter of `ff cancel` matched */
+  size_t spared_handlers; /* failure handlers and their descendants that the filter of `ff cancel` matched */
+  struct ff_id last_parent; /* siblings are usually listed together, so they share one read of their ancestors */
+  bool last_parent_is_in_handler;
   atomic_size_t unchanged; /* runs that `apply` skipped without an error */
   int code;                /* the exit status of the first failure */
   pthread_mutex_t lock;

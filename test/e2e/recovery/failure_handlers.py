@@ -145,11 +145,27 @@ def a_bulk_cancel_skips_handlers_unless_it_names_their_task(server):
     for flag, cancelled, skipped in ("--dry-run", 1, 2), ("--yes", 1, 2), ("--yes", 0, 3):
         done = server.ff("cancel", "--queue", shop.name, flag)
         assert (done.returncode, len(done.stdout.splitlines())) == (0, cancelled), done
-        assert f"{skipped} failure handlers skipped" in done.stderr, done
+        assert f"{skipped} skipped because they are failure handlers" in done.stderr, done
     for handler, selector in (first, [first]), (second, ["--task", shop.handler, "--yes"]):
         assert get(server, handler)["status"] == "queued"
         server.ff("cancel", *selector)
         assert get(server, handler)["status"] == "cancelled"
+
+
+def a_bulk_cancel_skips_the_descendants_of_handlers(server):
+    shop, payments, bank = NewShop(server), NewShop(server), NewShop(server)
+    shop.begin(save("charge"), *FAILS)
+    shop.handle(child("refund", payments))
+    payments.resume(child("transfer", bank))
+    (transfer,) = (run["id"] for run in server.ok("GET", f"/v1/runs?task={bank.name}")["runs"])
+    shop.begin(child("payout", bank))
+    for worker, cancelled in (payments, 0), (bank, 1):
+        done = server.ff("cancel", "--task", worker.name, "--yes")
+        assert (done.returncode, len(done.stdout.splitlines())) == (0, cancelled), done
+        assert "1 skipped because they are failure handlers or their descendants" in done.stderr, done
+    assert get(server, transfer)["status"] == "queued"
+    server.ff("cancel", transfer)
+    assert get(server, transfer)["status"] == "cancelled"
 
 
 def invalid_names_are_rejected(server):
@@ -308,6 +324,7 @@ WITH_TEST_CLOCK = [
     a_bulk_retry_waits_for_the_handlers_of_children,
     an_undone_child_is_replaced_only_after_its_own_handler,
     a_bulk_cancel_skips_handlers_unless_it_names_their_task,
+    a_bulk_cancel_skips_the_descendants_of_handlers,
     invalid_names_are_rejected,
     a_delayed_handler_names_the_step,
     an_incomplete_undo_is_retained,
