@@ -194,11 +194,10 @@ for verb in list doctor lanes 'top --once' 'schema status' "call list_steps exec
 done
 expect 0 --url sqlite:older.db submit kind
 expect 0 --url sqlite:older.db list
-hasnt err 'different schema version'
 sqlite3 older.db "DROP INDEX execution_by_lane; UPDATE meta SET value=1 WHERE name='schema_fingerprint'"
 before=$(sha256sum older.db)
 expect 0 --url sqlite:older.db list
-has err 'different schema version'
+hasnt err 'read-only'
 equal "$(sha256sum older.db)" "$before" 'a file that lacks an index'
 expect 0 --url sqlite:older.db schema upgrade
 expect 0 --url sqlite:older.db list

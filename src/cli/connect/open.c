@@ -144,21 +144,27 @@ static bool is_silent(const struct ff_error *error) {
   return error->code == FF_CODE_store_busy && ff_error_context_get(error, "owner");
 }
 
+static bool has_other_schema(const struct ff_error *error) {
+  const char *waits = ff_error_context_get(error, "waits_for");
+  return waits && strcmp(waits, "schema") == 0;
+}
+
 /* Why a file that cannot be owned may still be read; NULL = it may not. */
 static const char *why_read_only(const struct ff_error *error) {
   if (is_silent(error))
     return "the process that owns the file is not responding (its latest changes may be missing)";
   if (error->code == FF_CODE_store_busy) return "another process owns the file";
-  if (error->code == FF_CODE_store_read_only) return "the file is not writable";
-  const char *waits = ff_error_context_get(error, "waits_for");
-  return waits && strcmp(waits, "schema") == 0 ? "the file has a different schema version" : NULL;
+  return error->code == FF_CODE_store_read_only ? "the file is not writable" : NULL;
 }
 
 static enum ff_rc open_reader(struct cli *cli, const char *path, struct ff_error *error) {
   struct ff_open_options options = FF_OPEN_OPTIONS_INIT;
   options.no_scanners = options.keep_schema = true;
   enum ff_rc rc = open_owner(cli, &options, 0, error);
-  const char *why = rc == FF_OK ? NULL : why_read_only(error);
+  if (rc == FF_OK) return rc;
+  /* This needs no note, because the next command that writes updates the schema. */
+  if (has_other_schema(error)) return open_read_only(cli, path, error);
+  const char *why = why_read_only(error);
   if (!why) return rc;
   cli->owner_hangs = is_silent(error);
   rc = open_read_only(cli, path, error);
