@@ -225,7 +225,7 @@ FF_OPERATION(list_schedules, .summary = "Lists schedules, ordered by name", .cla
 /*
  * Pauses a schedule. A run that has already started continues.
  *
- * Outcomes: updated; already_set (the schedule was already paused, and its note is replaced).
+ * Outcomes: updated; already_set (the schedule was already paused, and keeps its note).
  *
  * Errors: schedule_not_found.
  */

@@ -25,9 +25,9 @@ static enum ff_rc pause_run(struct tx *tx, const void *args, const void *prep, v
   const struct schedule *read = NULL;
   TRY(schedule_load(tx, prep, &read, e));
   r->outcome = read->paused_at ? FF_outcome_already_set : FF_outcome_updated;
-  if (read->paused_at && text_equal(read->note, a->note)) return FF_OK;
+  if (read->paused_at) return FF_OK;
   struct schedule *s = tx_edit_schedule(tx, read);
-  if (!s->paused_at) s->paused_at = tx_clock(tx, tx_now(tx));
+  s->paused_at = tx_clock(tx, tx_now(tx));
   s->note = a->note;
   schedule_settle(s, false, s->paused_at);
   return FF_OK;
