@@ -69,6 +69,9 @@ export function countRuns(parameters: Parameters, abort: AbortSignal) {
 export const describeRun = async (execution_id: string, abort: AbortSignal) =>
   (await call<{ execution: Execution } | null>('describe_execution', { execution_id }, abort))?.execution;
 
+export const readServerTime = async (abort: AbortSignal) =>
+  (await call<{ now_ms: number }>('server_time_ms', {}, abort)).now_ms;
+
 /** The name for a run's history. It is cut so that it never exceeds the server's limit of 512 bytes. */
 const actor = () => [...userName()].slice(0, 128).join('') || 'console';
 

@@ -144,8 +144,11 @@ function EditDialog({ schedule }: { schedule: Schedule }) {
 
 function PauseDialog({ schedule }: { schedule: Schedule }) {
   const pause = async (field: (name: string) => string) => {
-    await call('pause_schedule', { ...identify(schedule), note: field('note') || undefined });
-    return `Paused ${schedule.name}`;
+    const args = { ...identify(schedule), note: field('note') || undefined };
+    const outcome = await call<string>('pause_schedule', args);
+    return outcome === 'AlreadySet'
+      ? { warning: `Schedule ${schedule.name} was already paused, so its reason is unchanged.` }
+      : `Paused ${schedule.name}`;
   };
   return (
     <Dialog title={`Pause schedule ${schedule.name}?`} confirm="Pause schedule" onSubmit={pause}>

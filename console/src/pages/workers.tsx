@@ -164,7 +164,8 @@ const COLUMNS: Column<Worker>[] = [
   { name: 'Serves', cell: (worker) => <Abilities {...worker} />, class: 'fill' },
   { name: 'Running', cell: (worker) => <RunningRuns {...worker} /> },
   { name: 'Last seen', cell: (worker) => <Time at={worker.last_heartbeat_ms} />, class: 'number' },
-  { name: 'Started', cell: (worker) => <Time at={worker.registered_at_ms} />, class: 'number optional' },
+  // A worker registers again after an outage, so this is not the start of its process.
+  { name: 'Connected', cell: (worker) => <Time at={worker.registered_at_ms} />, class: 'number optional' },
 ];
 
 export function WorkersPage() {

@@ -273,16 +273,37 @@ test('unpausing more than 1,000 runs does not end a pause that began after the p
   assert.equal(await server.status('fraud'), 'paused');
 });
 
-test('cancelling all matching runs skips failure handlers', async ({ ui, server }) => {
+test('cancelling more than 1,000 runs skips a run that was retried after the preview', async ({ ui, server }) => {
+  const failedRun = async () => (await server.work('glut', {}, fail('no'))).id;
+  const [late, early] = [await failedRun(), await failedRun()];
+  await server.request(`runs/${early}/retry`, {});
+  await server.request('runs/batch', { runs: Array(1000).fill({ task: 'glut', queue: 'glut' }) });
+  await ui.open('runs?task=glut');
+  await ui.click(ui.page.getByLabel('Select all on this page'));
+  await ui.press(/^Select all/);
+  await ui.press('Cancel…');
+  await ui.button('Cancel all matching runs', ui.dialog).waitFor();
+  await server.request(`runs/${late}/retry`, {});
+  await server.request(`runs/${early}/pause`, {}); // a later change that is not a retry
+  const response = ui.page.waitForResponse(`**/${early}/cancel`); // the oldest runs come first
+  await ui.submit('Cancel all matching runs');
+  await response;
+  await ui.confirm('Stop');
+  assert.deepEqual([await server.status(late), await server.status(early)], ['queued', 'cancelled']);
+  await ui.page.getByText('Skipped 1 run: retried after the preview').waitFor();
+});
+
+test('cancelling all matching runs skips failure handlers and their children', async ({ ui, server }) => {
   await server.submit('sale.after_failure', { key: 'refund', queue: 'sales' });
+  await server.work('lease.after_failure', {}, { type: 'start_child', name: 'repay', task: 'repay', queue: 'sales' });
   await forEach(numbered('sale-', 60), (key) => server.submit('sale', { key, queue: 'sales' }));
   await ui.open('runs?queue=sales&status=queued');
   await ui.click(ui.page.getByLabel('Select all on this page'));
   await ui.press(/^Select all/);
   await ui.press('Cancel…');
   await ui.submit(/^Cancel \d+/);
-  await ui.page.getByText('failure handlers only if').waitFor();
-  assert.equal(await server.status('refund'), 'queued');
+  await ui.page.getByText('Skipped 2 runs: part of a failure handler').waitFor();
+  assert.equal((await server.request('runs?queue=sales&status=queued')).runs.length, 2);
 });
 
 test('the 1,001st queue, budget, quota and worker are on the next page', async ({ ui, page, server }) => {

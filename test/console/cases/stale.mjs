@@ -176,6 +176,20 @@ testAction('unpause a run', {
   check: statusOf,
   expected: 'queued',
 });
+test('unpausing selected runs does not end a pause that began after they were selected', async ({ ui, server }) => {
+  for (const key of ['held-once', 'held-twice']) {
+    await server.submit('ticked', { key });
+    await post('pause')(server, key);
+  }
+  await ui.open('runs?task=ticked');
+  await ui.click(ui.page.getByLabel('Select all on this page'));
+  await post('unpause')(server, 'held-twice');
+  await post('pause', { reason: 'fraud review' })(server, 'held-twice');
+  await ui.press('Unpause…');
+  await ui.submit('Unpause 2 runs');
+  await ui.page.getByText(/Unpaused 1 run.*fraud review/).waitFor();
+  assert.deepEqual([await server.status('held-once'), await server.status('held-twice')], ['queued', 'paused']);
+});
 testAction('change the priority', {
   given: queued(),
   button: 'Change priority…',
@@ -364,6 +378,18 @@ testAction('pause a schedule', {
   confirm: 'Pause schedule',
   request: pausesSchedule,
   done: 'Paused',
+});
+testAction('pause a paused schedule', {
+  given: schedule(),
+  button: 'Pause… NAME',
+  fill: { Reason: 'holidays' },
+  confirm: 'Pause schedule',
+  request: pausesSchedule,
+  done: 'Paused',
+  meanwhile: (server, name) => server.call('pause_schedule', { name, note: 'fraud review' }),
+  reports: 'was already paused',
+  check: async (server, name) => (await server.call('get_schedule', { name })).schedule.note,
+  expected: 'fraud review',
 });
 testAction('resume a schedule', {
   ...deleted,

@@ -28,6 +28,7 @@ test('a task has no worker if no worker serves its queue', async ({ ui, server }
   await ui.navigate('Workers');
   const queues = ui.row('only-a').getByRole('group', { name: 'Queues' });
   await queues.waitFor();
+  await ui.page.getByRole('columnheader', { name: 'Connected' }).waitFor(); // an outage resets that time
   assert.deepEqual(await queues.getByRole('link').allInnerTexts(), ['queue-a']);
   await server.request('worker/leave', { worker: 'only-a' });
 });

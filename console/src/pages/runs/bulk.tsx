@@ -7,6 +7,7 @@ import {
   dismissRun,
   pauseRun,
   previewRetry,
+  readServerTime,
   retryNow,
   retryRun,
   unpauseRun,
@@ -23,6 +24,7 @@ import { Alert } from '../../ui/layout';
 import { StatusIcon } from '../../ui/status';
 import { PlanSummary } from '../run/retry';
 import { PAGE_SIZE, previewSelection, readPages, type LargeSelection } from './selection';
+import { reasonToSpare } from './spared';
 
 const CONCURRENCY = 4;
 const PROGRESS_INTERVAL_MS = 100;
@@ -72,10 +74,6 @@ function cancellableStatuses(run: Run, target: Target): string {
   const statuses = target.runs && !run.started_at ? [run.status, 'scheduled', 'queued', 'throttled'] : UNFINISHED;
   return selected || statuses.join();
 }
-
-/** Handlers share their task's queue, and cancelling a handler leaves the failed run's effects in place. */
-const isSparedHandler = (run: Run, { filter }: Target) =>
-  filter && !filter.task && run.task?.endsWith('.after_failure');
 
 /** The reasons for which the server leaves a run out of a bulk retry. */
 const SKIP_REASONS: Record<string, string> = {
@@ -166,21 +164,21 @@ export const BULK_ACTIONS: Record<BulkActionName, BulkAction> = {
     scope: 'submit',
     statuses: UNFINISHED,
     command: ['cancel'],
-    prepare: (field, target) => async (run) =>
-      isSparedHandler(run, target)
-        ? 'a filter cancels failure handlers only if it names their task'
-        : cancelRun(run.id, field('reason'), cancellableStatuses(run, target)),
+    prepare: (field, target, previewedAt) => async (run) =>
+      (target.filter && (await reasonToSpare(run, target.filter, previewedAt!))) ??
+      cancelRun(run.id, field('reason'), cancellableStatuses(run, target)),
     takesReason: true,
   },
 };
 
-/** `status` is the filter of the list in which the runs were selected. */
+/** `status` is the filter of the list in which the runs were selected, and `selectedAt` is from `performance.now()`. */
 type Target =
-  { filter: Filter; runs?: undefined; status?: undefined } | { runs: Run[]; status?: string; filter?: undefined };
+  | { filter: Filter; runs?: undefined; status?: undefined }
+  | { runs: Run[]; status?: string; selectedAt?: number; filter?: undefined };
 
 interface Batch {
   runs: Run[];
-  /** The server's time when the runs of a filter were previewed. */
+  /** The server's time when the runs of a filter were previewed, or when runs were selected to be unpaused. */
   previewedAt?: number;
   /** Set if these runs are only a sample. */
   large?: LargeSelection;
@@ -205,8 +203,12 @@ const narrowFilter = (filter: Filter, { statuses }: BulkAction): Filter => ({
 });
 
 async function findRuns(target: Target, action: BulkAction, abort: AbortSignal): Promise<Batch> {
-  if (target.runs) return { runs: target.runs.filter((run) => action.statuses.includes(run.status)) };
-  return previewSelection(filterToParameters(narrowFilter(target.filter, action)), abort);
+  if (!target.runs) return previewSelection(filterToParameters(narrowFilter(target.filter, action)), abort);
+  const runs = target.runs.filter((run) => action.statuses.includes(run.status));
+  if (action !== BULK_ACTIONS.unpause || !target.selectedAt) return { runs };
+  // A listed run has no `paused_at`, but the user cannot have selected it for a later pause.
+  const elapsed = Math.floor(performance.now() - target.selectedAt);
+  return { runs, previewedAt: (await readServerTime(abort)) - elapsed };
 }
 
 /** The IDs of the runs that a retried ancestor will resume, and of the parents whose plans omit some children. */

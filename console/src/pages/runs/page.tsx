@@ -49,12 +49,14 @@ function StatusTabs({ filter, counted }: { filter: Filter; counted?: StatusCount
 
 function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filter; counted?: StatusCounts }) {
   const [chosen, setChosen] = useState(new Map<string, Run>());
+  const [selectedAt, setSelectedAt] = useState<number>();
   const [allMatching, setAllMatching] = useState(false);
   const clear = () => (setChosen(new Map()), setAllMatching(false));
   const setSelected = (runs: Run[], selected: boolean) => {
     const next = new Map(chosen);
     runs.forEach((run) => (selected ? next.set(run.id, run) : next.delete(run.id)));
     setChosen(next);
+    if (selected) setSelectedAt(performance.now());
     setAllMatching(false);
   };
   const runs = [...chosen.values()].map((old) => page.runs.find((run) => run.id === old.id) ?? old);
@@ -99,7 +101,7 @@ function SelectableRuns({ page, filter, counted }: { page: RunPage; filter: Filt
                 dialog={
                   <BulkDialog
                     action={name}
-                    target={allMatching ? { filter } : { runs, status: filter.status }}
+                    target={allMatching ? { filter } : { runs, status: filter.status, selectedAt }}
                     onDone={clear}
                   />
                 }

@@ -1,6 +1,5 @@
 // Reads the runs of a filter one page at a time, so that a bulk action needs the same memory for any number of runs.
-import { call } from '../../api/http';
-import { countRuns, listRuns } from '../../api/runs';
+import { countRuns, listRuns, readServerTime } from '../../api/runs';
 import type { Run } from '../../api/types';
 import { total, UNFINISHED, type Status } from '../../lib/status';
 
@@ -40,7 +39,7 @@ function freezeSelection(filter: URLSearchParams, statuses: Status[], previewedA
 export async function previewSelection(filter: URLSearchParams, abort: AbortSignal) {
   const runs: Run[] = [];
   for await (const page of readPages(filter, abort)) if (runs.push(...page) > PAGE_SIZE) break;
-  const { now_ms: previewedAt } = await call<{ now_ms: number }>('server_time_ms', {}, abort);
+  const previewedAt = await readServerTime(abort);
   if (runs.length <= PAGE_SIZE) return { runs, previewedAt };
   const statuses = filter.get('status')!.split(',') as Status[];
   const { counts, more = [] } = await countRuns(filter, abort);
