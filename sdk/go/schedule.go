@@ -14,7 +14,7 @@ import (
 // ScheduleOptions describes a schedule that you create at run time. Name and Cron are required.
 type ScheduleOptions struct {
 	Name    string
-	Cron    string        // such as "0 9 * * mon-fri"
+	Cron    string        // such as "0 9 * * mon-fri" or "every 2s"
 	Zone    string        // such as "Europe/Berlin"; defaults to UTC
 	Overlap string        // if the previous run is unfinished: "skip" (the default), "queue", "allow" or "cancel"
 	Missed  string        // which times to catch up on after downtime: "latest" (the default), "all" or "none"

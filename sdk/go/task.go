@@ -60,7 +60,8 @@ type TaskOptions struct {
 	ImmediateAfterFailure bool
 }
 
-// Schedule is a recurring time.
+// Schedule is a recurring time. Cron is a cron expression, or an interval such as "every 2s". An interval is one whole
+// number followed by s, m, h or d.
 type Schedule struct {
 	Cron string `json:"cron"`           // such as "0 9 * * mon-fri"
 	Zone string `json:"zone,omitempty"` // such as "Europe/Berlin"; defaults to UTC
@@ -204,6 +205,10 @@ type FailedRun struct {
 // running. The handler is a run of the task NAME.after_failure, with steps and with t's queue, retries and backoff.
 //
 // Compensate in steps with [Undoes], and read the results of the failed run with [StepResult].
+//
+// A step can have an effect even though its result was not saved, for example if its call timed out. Each undo must
+// therefore look up the effect, and do nothing if it doesn't exist. For example, pass the run's ID to the provider as
+// a reference in the step, and search for FailedRun.RunID in the undo.
 //
 // Call it before you use the task. It returns t.
 func (t *Task[In, Out]) AfterFailure(fn func(context.Context, FailedRun) error) *Task[In, Out] {

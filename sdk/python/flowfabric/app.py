@@ -394,7 +394,8 @@ class App(AppClient):
         was scheduled for from `Task.scheduled_for`.
 
         Args:
-            expression: A cron expression such as `"0 9 * * mon-fri"`.
+            expression: A cron expression such as `"0 9 * * mon-fri"`, or an interval such as `"every 2s"`. An interval
+                is one whole number followed by `s`, `m`, `h` or `d`.
             zone: The IANA time zone of the expression, such as `"Europe/Berlin"`. Defaults to `"UTC"`.
 
         Raises:

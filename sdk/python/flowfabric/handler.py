@@ -85,6 +85,10 @@ class Handler(Submitter[P, R]):
         the queue, workers of either queue can execute it. The original run is retained as long as the handler's run,
         and cannot be retried until that has finished.
 
+        A step can have an effect even though its result was not saved, for example if its call timed out. Each undo
+        must therefore look up the effect, and do nothing if it doesn't exist. For example, pass `task.id` to the
+        provider as a reference in the step, and search for `failure.run_id` in the undo.
+
         Args:
             function: A sync or async function that takes a task and a `FailedRun`.
             immediate: If `True`, as in `@order.after_failure(immediate=True)`, the handler starts even while steps of

@@ -47,6 +47,10 @@ export class DefinedTask<
    * The handler is a run of the task `NAME.after_failure`, with steps and this task's queue, retries and backoff.
    *
    * It waits for the run's running steps, for at most the worker's `grace`. With `immediate`, only its undos wait.
+   *
+   * A step can have an effect even though its result was not saved, for example if its call timed out. Each undo must
+   * therefore look up the effect, and do nothing if it doesn't exist. For example, pass `task.id` to the provider as a
+   * reference in the step, and search for `failure.runId` in the undo.
    */
   afterFailure(
     handler: (task: Task<AnySignals, unknown, Values>, failure: Required<FailedRunWithSteps>) => unknown,

@@ -18,7 +18,10 @@ export interface RetryOptions {
   retryOn?: readonly (abstract new (...args: never[]) => unknown)[];
 }
 
-/** A cron expression such as `"0 9 * * mon-fri"`, `"@daily"` or `"every 90s"`, in UTC or in an IANA time zone. */
+/**
+ * A cron expression such as `"0 9 * * mon-fri"` or `"@daily"`, in UTC or in an IANA time zone, or an interval such as
+ * `"every 2s"`. An interval is one whole number followed by `s`, `m`, `h` or `d`.
+ */
 export type Schedule = string | { cron: string; zone?: string };
 
 /** Options of a task. They apply to all its runs, however those were submitted. */
