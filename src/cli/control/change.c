@@ -517,6 +517,20 @@ static void warn_about_failed_runs(struct change *change) {
   (void)cli_select(change->cli, selection, INT64_MAX, find_undismissed, change, NULL);
 }
 
+/* The user cannot have seen an outcome or a pause from after the runs were selected. */
+static int read_named_at(struct change *change, int64_t asked_at) {
+  int64_t confirming_ms = change->cli->yes ? 0 : cli_monotonic_ms() - asked_at;
+  struct ff_server_time_ms_result time;
+  struct ff_error error = {0};
+  if (ff_server_time_ms(change->cli->engine,
+                        &(struct ff_server_time_ms_args)FF_ARGS(server_time_ms), &time,
+                        &error) != FF_OK)
+    return cli_fail(change->cli, &error);
+  change->named_at = time.now_ms - confirming_ms;
+  ff_clear(&time);
+  return CLI_OK;
+}
+
 /* The store is open, and the ids are known unless a filter finds them. */
 static int change_open(struct change *change) {
   bool filter = change->selection.given;
@@ -530,6 +544,7 @@ static int change_open(struct change *change) {
                "ff: note: %zu skipped because they are failure handlers or their descendants; to "
                "cancel them, pass their IDs, or select handlers with --task NAME.after_failure",
                change->spared_handlers);
+    if (code == CLI_OK && change->checks_pause) code = read_named_at(change, cli_monotonic_ms());
     if (code == CLI_OK) code = confirm_found(change);
     if (code != CLI_OK) return code;
   }
@@ -556,20 +571,6 @@ static int take_key(struct change *change, size_t index) {
   return code;
 }
 
-/* The user cannot have seen an outcome from after the IDs were given. */
-static int read_named_at(struct change *change, int64_t asked_at) {
-  int64_t confirming_ms = change->cli->yes ? 0 : cli_monotonic_ms() - asked_at;
-  struct ff_server_time_ms_result time;
-  struct ff_error error = {0};
-  if (ff_server_time_ms(change->cli->engine,
-                        &(struct ff_server_time_ms_args)FF_ARGS(server_time_ms), &time,
-                        &error) != FF_OK)
-    return cli_fail(change->cli, &error);
-  change->named_at = time.now_ms - confirming_ms;
-  ff_clear(&time);
-  return CLI_OK;
-}
-
 /* Ids as given, or what the filter finds; more than one thing is asked about first. */
 static int change_selected(struct change *change, struct cli_args *args) {
   struct cli *cli = change->cli;
@@ -590,7 +591,7 @@ static int change_selected(struct change *change, struct cli_args *args) {
   struct run_name first;
   if (change->count) cli_spool_get(&change->names, 0, &first);
   code = change->count ? cli_open_of(cli, access, first.text) : cli_open(cli, access);
-  if (code == CLI_OK && change->checks_outcome && change->count > 1)
+  if (code == CLI_OK && (change->checks_outcome || change->checks_pause) && change->count > 1)
     code = read_named_at(change, asked_at);
   for (size_t i = 0; i < change->count && code == CLI_OK; i++) code = take_key(change, i);
   if (code != CLI_OK) return code;

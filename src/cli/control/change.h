@@ -40,6 +40,7 @@ struct change {
   char by[256];          /* the user's name, for the run's history */
   bool ask;
   bool checks_outcome; /* `apply` calls cli_change_finished_at */
+  bool checks_pause;   /* `apply` reads named_at, which a filter then sets too */
   bool previews; /* `apply` handles a dry run itself */
   int32_t priority;
   enum ff_rc (*apply)(struct change *, size_t index, struct ff_error *);

@@ -49,7 +49,8 @@ const struct cli_verb cli_verb_pause = {
 
 static enum ff_rc apply_unpause(struct change *change, size_t index, struct ff_error *error) {
   struct ff_unpause_run_args args =
-      *FF_WITH(unpause_run, .execution_id = ff_text(cli_change_id(change, index)));
+      *FF_WITH(unpause_run, .execution_id = ff_text(cli_change_id(change, index)),
+               .paused_at = change->named_at);
   struct ff_unpause_run_result result;
   enum ff_rc rc = ff_unpause_run(change->cli->engine, &args, &result, error);
   if (rc != FF_OK) return rc;
@@ -64,6 +65,7 @@ static enum ff_rc apply_unpause(struct change *change, size_t index, struct ff_e
 static int run_unpause(struct cli *cli, int argc, char **argv) {
   struct change change = {.cli = cli,
                           .apply = apply_unpause,
+                          .checks_pause = true,
                           .done = "unpaused",
                           .moot = FF_CODE_execution_not_eligible,
                           .why = "their flows are cancelled"};

@@ -62,6 +62,17 @@ def cancellation_by_status(work: pathlib.Path) -> None:
         assert [world.run()["status"] for world in (changed, unchanged)] == ["running", "cancelled"]
 
 
+def unpausing_a_newer_pause(work: pathlib.Path) -> None:
+    for by_filter in True, False:
+        with serving("memory:", work) as server:
+            worlds = changed, _ = World(server, "paused"), World(server, "paused")
+            selection = ["--status", "paused"] if by_filter else [world.seen["id"] for world in worlds]
+            with confirming(server, "unpause", *selection):
+                time.sleep(SLOW_S)
+                changed.pause_again()
+            assert [world.run()["status"] for world in worlds] == ["paused", "queued"]
+
+
 def approval_of_the_shown_question(work: pathlib.Path) -> None:
     with serving("memory:", work) as server:
         changed, unchanged = World(server, "question"), World(server, "question")
@@ -87,4 +98,4 @@ def zero_is_not_unlimited(work: pathlib.Path) -> None:
 
 
 cases = [retry_of_ids, dismissal_by_filter, cancellation_by_status, approval_of_the_shown_question]
-run_cases([*cases, zero_is_not_unlimited])
+run_cases([*cases, unpausing_a_newer_pause, zero_is_not_unlimited])
