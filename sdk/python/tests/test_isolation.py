@@ -142,6 +142,27 @@ async def abandons_a_call(task):
 
 abandons_a_call.after_failure(lambda task, failure: None)
 
+async def charge_slowly():
+    note("charging")
+    while not noted("go"):
+        await asyncio.sleep(0.01)
+    return "receipt"
+
+@isolated()
+def sync_order(task):
+    task.step("charge", lambda: asyncio.run(charge_slowly()))
+
+@isolated()
+async def async_order(task):
+    await task.step("charge", charge_slowly)
+
+@isolated()
+def hung_order(task):
+    task.step("charge", freeze_gently)
+
+for order in sync_order, async_order, hung_order:
+    order.after_failure(lambda task, failure: note("undo", failure.step_result("charge"), *failure.interrupted))
+
 def freeze_gently():
     note("frozen", os.getpid())
     time.sleep(3600)
@@ -230,6 +251,28 @@ def test_a_crash_is_logged_and_reaches_the_failure_handler(jobs: Any, caplog: py
         until(lambda: jobs.noted("undo"))
     assert (jobs.noted("pay"), jobs.noted("undo")) == ([[]], [["failed"]])
     assert "was killed by SIGKILL" in caplog.text
+
+
+@pytest.mark.parametrize("task", ["sync_order", "async_order"])
+def test_a_cancelled_step_finishes_before_its_undo(jobs: Any, task: str, caplog: pytest.LogCaptureFixture) -> None:
+    with jobs.app.worker(module="jobs:app", lease="6s", grace="1h"):
+        run = getattr(jobs, task).submit()
+        until(lambda: jobs.noted("charging"))
+        run.cancel()
+        until(lambda: "handler is waiting for step" in caplog.text or jobs.noted("undo"))
+        jobs.note("go")
+        until(lambda: jobs.noted("undo"))
+    assert jobs.noted("undo") == [["receipt"]]
+
+
+def test_a_cancelled_step_is_killed_when_the_grace_period_ends(jobs: Any) -> None:
+    with jobs.app.worker(module="jobs:app", lease="1h", grace="1s"):
+        run = jobs.hung_order.submit()
+        until(lambda: jobs.noted("frozen"))
+        run.cancel()
+        wait_until_killed(jobs)
+        until(lambda: jobs.noted("undo"))
+    assert jobs.noted("undo") == [["None", "charge"]]
 
 
 def test_a_run_timeout_kills_the_process_while_the_server_is_paused(jobs: Any) -> None:

@@ -119,6 +119,7 @@ test("an isolated task has rich values, and afterFailure lists the step that was
     });
     app.task("parent", { values: "rich" }, async (task) => (await task.run("child", dated)) instanceof Set);
     isolated("doomed", {}, (task) => task.step("hang", hang)).afterFailure((_, { interrupted }) => note(interrupted));`,
+    `grace: "1s"`,
   );
   assert.equal(await project.run("parent"), true);
   const run = await project.submit("doomed");
@@ -126,6 +127,23 @@ test("an isolated task has rich values, and afterFailure lists the step that was
   await run.cancel();
   await until(() => project.notes().length === 2);
   assert.equal(project.notes()[1], "hang");
+});
+
+test("a cancelled run's step finishes before its failure handler", async (context) => {
+  const { project, worker } = startWorker(
+    context,
+    `const charge = async ({ signal }) => (note("charging"), await opened("go"), signal.aborted ? "aborted" : "receipt");
+    isolated("order", {}, (task) => task.step("charge", charge))
+      .afterFailure((_, { stepResult }) => note(stepResult("charge")));`,
+    `lease: "6s", grace: "1h"`,
+  );
+  const run = await project.submit("order");
+  await until(() => project.notes().length > 0);
+  await run.cancel();
+  await worker.prints("handler is waiting for step");
+  project.write("go");
+  await until(() => project.notes().length === 2);
+  assert.equal(project.notes()[1], "receipt");
 });
 
 test("a step that the handler has abandoned is killed after the grace period", async (context) => {

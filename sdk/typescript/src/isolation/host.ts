@@ -121,6 +121,12 @@ class IsolatedHost implements Host {
     this.channel.report({ type: "extendTimeout", byMs });
   }
 
+  /** Steps that may be undone continue, because the worker kills this process unless a handler waits for them. */
+  onLeaseLost(run: Invocation): void {
+    run.sparedCalls?.keep();
+    void run.whenCallsAreOver().then(() => run.sparedCalls?.abort());
+  }
+
   /** The worker kills this process for a lost lease, so a result that has just been rejected is sent again first. */
   forget({ claim: { lease } }: Invocation): void {
     setImmediate(() => {

@@ -96,10 +96,11 @@ export class IsolatedProcess {
     this.#send({ type: "run", claims, keys: this.host.keys.entries(), shutdown });
   }
 
-  /** Cleanup outlasts a lost lease. */
+  /** Cleanup outlasts a lost lease, and so does a step that a failure handler waits for. */
   #interrupt(job: Job): void {
-    const [{ isLost, steps }] = job;
+    const [{ isLost, steps, sparedCalls }] = job;
     if (isLost && [...steps.values()].some(({ isCleanup }) => isCleanup)) this.#startGracePeriod(job);
+    else if (sparedCalls && job.length === 1) sparedCalls.add(() => this.job === job && this.kill());
     else this.kill();
   }
 

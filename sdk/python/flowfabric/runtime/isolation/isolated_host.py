@@ -30,7 +30,7 @@ from ..execution.attempt import Attempt
 from ..execution.host import BaseHost
 from ..execution.pool import django_cleanup
 from ..execution.session import Session
-from ..liveness.lost_leases import has_running_calls
+from ..liveness.lost_leases import has_running_calls, may_be_undone
 from ..machine.history import Fields
 from ..machine.invocation import Invocation
 from ..machine.stop_notice import StopNotice
@@ -235,6 +235,9 @@ class IsolatedHost(BaseHost):
         return False
 
     def forget(self, invocation: Invocation) -> None:
+        """Steps that may be undone continue, because the worker kills this process unless a handler waits for them."""
+        if (session := self._session) and may_be_undone(invocation, session):
+            session.undoable_until = time.monotonic() + self.grace_s
         self._note_end(invocation.lease, ("lost", invocation.lease))
 
     def settle(self, invocation: Invocation) -> None:

@@ -60,6 +60,7 @@ class IsolatedProcess:
     task_names: Collection[str] = ()
     is_ready = False
     must_die = False
+    _spared_job: Job | None = None  # its steps continue until its `undoable_until`
     failure = ""  # why the process could not start
 
     def __init__(self, worker: Worker, owner: Owner, running_steps: RunningSteps, terms: Fields) -> None:
@@ -85,10 +86,13 @@ class IsolatedProcess:
         self.must_die = True
 
     def kill_after_cleanup(self) -> None:
-        """The lease is lost. A running cleanup step gets the grace period, unless the run's time is up."""
+        """The lease is lost. A running cleanup step gets the grace period, unless the run's time is up. So does a step
+        that a failure handler waits for, because an aborted call could take effect after the undo."""
         job = self.job
         if job and not job.invocation.loss_reason and self._steps.has_cleanup():
             self._kill_at = min(self._kill_at, self._expire_at, time.monotonic() + self._worker.grace_s)
+        elif job and job.undoable_until and self._steps.note_unsaved(job.invocation):
+            self._spared_job = job
         else:
             self.kill()
 
@@ -158,6 +162,8 @@ class IsolatedProcess:
         if job and now >= self._expire_at:
             for run in job.runs:
                 run.lose()
+        if job and job is self._spared_job and now >= min(job.undoable_until, self._expire_at):
+            self.kill()
         if job and now >= self._kill_at:
             message = "killing the process of run %s, whose code is still running %g s after its invocation ended"
             log.warning(message, job.invocation.run_id, self._worker.grace_s, extra=log_fields(job.invocation.claim))
@@ -185,7 +191,7 @@ class IsolatedProcess:
         self._steps.clear(job.invocation)
         self._event_sources.clear()
         self._watch_at = self._expire_at = self._kill_at = math.inf
-        self.job = None
+        self.job = self._spared_job = None
         self._worker.finish_isolated(job)
 
     # ---- messages from the process ----
@@ -292,6 +298,8 @@ class IsolatedProcess:
         self._steps.kill_after(number, seconds)
 
     def _on_step_ended(self, number: int) -> None:
+        if (job := self.job) and job.invocation.is_lost:  # the step may only have been abandoned
+            self._steps.note_unsaved(job.invocation)
         self._steps.note_end(number)
 
     def _reply(self, numbers: list[int], result: Fields) -> None:

@@ -56,6 +56,12 @@ class SupervisedSteps:
         if step := self._steps.pop(number, None):
             self._running_steps.remove(step.entry)
 
+    def note_unsaved(self, run: Invocation) -> bool:
+        """Adds the running steps to the run's unsaved steps. Returns whether the run has any."""
+        with run.lock:
+            run.note_unsaved([step.running_entry() for step in list(self._steps.values())])
+            return bool(run.unsaved)
+
     def has_cleanup(self) -> bool:
         return any(step.is_cleanup for step in list(self._steps.values()))
 
@@ -82,8 +88,7 @@ class SupervisedSteps:
     def clear(self, run: Invocation) -> None:
         """The process no longer executes the run."""
         if self._steps:
-            with run.lock:
-                run.note_unsaved([step.running_entry() for step in self._steps.values()])
+            self.note_unsaved(run)
             for number in list(self._steps):
                 self.note_end(number)
 

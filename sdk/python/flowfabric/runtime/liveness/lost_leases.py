@@ -75,6 +75,10 @@ def has_running_calls(run: Invocation, session: Session | None) -> bool:
     return bool(session and session.services.stragglers.has_step_of(session))
 
 
+def may_be_undone(run: Invocation, session: Session) -> bool:
+    return bool(session.definition.failure_handler) or "parent" in run.claim
+
+
 class LostLeases:
     def __init__(self, link: Link, worker_id: str, lease_ms: int) -> None:
         self._link = link
@@ -90,7 +94,7 @@ class LostLeases:
         if run.open_histories:
             with self._lock:
                 self._writing.add(run)
-        if job and run.is_lost and (job.definition.failure_handler or "parent" in run.claim):
+        if job and run.is_lost and may_be_undone(run, job):
             job.undoable_until = time.monotonic() + min(FIRST_RESULT_WAIT_S, run.host.grace_s)
         if run.loss_reason is not None:
             report_timeout(run, run.loss_reason)
