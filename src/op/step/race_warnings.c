@@ -86,6 +86,13 @@ enum ff_rc race_check_returned_message(struct tx *tx, struct execution *x, const
   return FF_OK;
 }
 
+/* What answer_approval sends. An early answer is meant to stay unread unless the run asks for it. */
+static bool is_answer(const struct mail *m) {
+  struct ff_str value = text_of(m->payload.ptr, m->payload.len);
+  return text_equal_c(m->encoding, "text") &&
+         (text_equal_c(value, "yes") || text_equal_c(value, "no"));
+}
+
 static enum ff_rc check_signals(struct tx *tx, struct execution *x, struct step_list receivers) {
   struct mail from = {.partition = x->partition, .execution_id = x->id};
   struct tx_scan scan;
@@ -95,7 +102,7 @@ static enum ff_rc check_signals(struct tx *tx, struct execution *x, struct step_
     TRY(tx_scan_next(&scan, &record));
     const struct mail *m = record;
     if (!m) break;
-    if (x->has_listened && text_starts_with(m->name, "event:")) continue;
+    if (is_answer(m) || (x->has_listened && text_starts_with(m->name, "event:"))) continue;
     if (warn_if_overtaken(tx, x, receivers, (struct message_name){m->name, false}, m->seq)) break;
   }
   return FF_OK;
