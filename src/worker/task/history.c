@@ -105,12 +105,25 @@ const struct ff_history_step *task_history_find(struct task_history *h, struct f
   return found->step;
 }
 
+/* A reused step doesn't run its command, so the steps that the command has saved are not reached. The history doesn't
+ * record nesting, so every step that finished while a reused step was running counts. */
+static bool may_be_nested(const struct task_history *h, const struct ff_history_step *inner) {
+  if (inner->kind != FF_step_kind_step || !inner->seq) return false;
+  for (size_t i = 0; i < h->count; i++) {
+    const struct ff_history_step *outer = h->entries[i].step;
+    if (h->entries[i].is_used && outer->kind == FF_step_kind_step && inner->seq < outer->seq &&
+        outer->began_at < inner->ended_at)
+      return true;
+  }
+  return false;
+}
+
 struct ff_step_names task_list_unused(struct job_steps *s) {
   const struct task_history *h = &s->task.own;
   struct ff_step_name *names = ARENA_ARRAY(&s->arena, struct ff_step_name, h->count + 1);
   size_t count = 0;
   for (size_t i = 0; i < h->count; i++)
-    if (!h->entries[i].is_used)
+    if (!h->entries[i].is_used && !may_be_nested(h, h->entries[i].step))
       names[count++] = (struct ff_step_name){h->entries[i].step->name, h->entries[i].step->key};
   return (struct ff_step_names){names, count};
 }

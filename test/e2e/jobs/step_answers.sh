@@ -92,6 +92,14 @@ equal "$(json out '[1]["unused"]')" True
 expect 0 get "$id"
 has out 'old unused'
 
+# A step inside a reused step is not unused.
+line nested 0 <<'EOT'
+ff step outer -- ff step inner -- sleep 0.5
+[ -e nested ] || { touch nested; exit 1; }
+EOT
+expect 0 steps "$id"
+equal "$(grep -c unused out)" 0
+
 # Children are shown by key and id.
 expect 0 submit parent --lane parents
 id=$(cat out)
