@@ -218,10 +218,12 @@ static enum ff_rc plan_after_handled_failure(struct tx *tx, struct retry_plan *p
     p->suggestion = (struct retry_suggestion){0};
     return FF_OK;
   }
+  struct ff_str later = step_label(tx_arena(tx), latest->name, latest->step_key);
+  struct ff_str failed = step_label(tx_arena(tx), first->name, first->step_key);
   enum ff_rc rc = error_field(e, FF_CODE_invalid_input, "from_step",
-                              "step \"" TEXT_FMT "\" started after step \"" TEXT_FMT
-                              "\" failed, so the retry needs from_step, fresh or keep",
-                              TEXT_ARG(latest->name), TEXT_ARG(first->name));
+                              "step " TEXT_FMT " started after step " TEXT_FMT
+                              " failed, so the retry needs from_step, fresh or keep",
+                              TEXT_ARG(later), TEXT_ARG(failed));
   rc = suggest(rc, p->suggestion.from, e);
   p->suggestion.prefers_failed_steps = followers_have_other_keys(tx_arena(tx), p->steps, first);
   error_context(e, "repeats", "from_step=%u failed_steps=%u", count_repeated(p), failed_count);
@@ -425,12 +427,14 @@ static enum ff_rc check_handler(struct tx *tx, const struct execution *x,
                    "failed",
                    id.text);
   bool skips_undo = p->request.args.fresh && p->request.args.force;
-  if (p->phase.handler == HANDLER_PHASE_UNDO_INCOMPLETE && !skips_undo)
+  if (p->phase.handler == HANDLER_PHASE_UNDO_INCOMPLETE && !skips_undo) {
+    const struct undone_step *open = p->phase.incomplete;
+    struct ff_str step = step_label(tx_arena(tx), open->name, open->step_key);
     rc = error_set(e, FF_CODE_replay_not_allowed,
                    "first retry the after_failure handler, run %s (or undo the step yourself and "
-                   "use fresh with force), because the undo of step \"" TEXT_FMT
-                   "\" did not complete",
-                   id.text, TEXT_ARG(p->phase.incomplete->name));
+                   "use fresh with force), because the undo of step " TEXT_FMT " did not complete",
+                   id.text, TEXT_ARG(step));
+  }
   if (rc != FF_OK) error_context(e, "handler", "%s", id.text);
   return rc;
 }

@@ -105,6 +105,11 @@ static const struct {
             true),
 };
 
+struct ff_str step_label(struct arena *arena, struct ff_str name, struct ff_str key) {
+  return arena_printf(arena, "\"" TEXT_FMT "%s" TEXT_FMT "\"", TEXT_ARG(name),
+                      key.len ? "\" with the key \"" : "", TEXT_ARG(key));
+}
+
 static struct ff_run_warning describe(struct arena *arena, const struct execution *x,
                                       enum warning_code code, struct ff_str step,
                                       struct ff_str key) {
@@ -114,9 +119,7 @@ static struct ff_run_warning describe(struct arena *arena, const struct executio
   exec_id_format(execution_id_of(x), &w.execution_id);
   if (step.len) w.step = step;
   if (key.len) w.key = key;
-  if (step.len)
-    label = arena_printf(arena, "\"" TEXT_FMT "%s" TEXT_FMT "\"", TEXT_ARG(step),
-                         key.len ? "\" with the key \"" : "", TEXT_ARG(key));
+  if (step.len) label = step_label(arena, step, key);
   w.message = arena_printf(arena, "%s" TEXT_FMT "%s", kinds[code].before, TEXT_ARG(label),
                            kinds[code].after);
   if (code == WARNING_undecryptable_value)

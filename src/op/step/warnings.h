@@ -37,6 +37,8 @@ enum warning_code {
   WARNING_COUNT
 };
 
+/* The step's name in quotes, and its key if it has one. */
+struct ff_str step_label(struct arena *, struct ff_str name, struct ff_str key);
 /* Appends a warning to a list, without storing it. The step is NULL if the code has none. */
 void warning_append(struct arena *, const struct execution *, enum warning_code,
                     const struct step *, struct ff_run_warnings *);
