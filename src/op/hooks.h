@@ -53,6 +53,8 @@ enum ff_rc cause_find(struct tx *, struct execution *, struct ff_str step_name,
 
 /* ---- a step waits, retries or finishes ---- */
 
+/* child/after_failure.c: the run's delay is due. A failure handler may still have to wait for children. */
+enum ff_rc after_failure_extend_delay(struct tx *, struct execution *, bool *is_extended) MUST_USE;
 /* message/requests.c: completes an open wait with the oldest unread request of its name, if there
  * is one. */
 enum ff_rc request_take_unread(struct tx *, struct execution *, struct step *wait) MUST_USE;

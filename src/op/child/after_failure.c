@@ -11,6 +11,7 @@
 #include "op/execution/settle.h"
 #include "op/execution/task_and_queue.h"
 #include "op/hooks.h"
+#include "op/step/descendants.h"
 #include "op/step/phase.h"
 #include "op/step/running.h"
 #include "op/task/handler_version.h"
@@ -18,6 +19,9 @@
 #include "op/task/roster.h"
 #include "op/task/task.h"
 #include "op/values/value_types.h"
+
+enum { ANCESTORS_MAX = 16 }; /* each takes a round of loading */
+enum { CHILDREN_WAIT_MS = 30000, CHILDREN_RECHECK_MS = 5000 };
 
 /* NULL for an outcome that has no handler. */
 static const char *status_of(enum ff_terminal_outcome outcome) {
@@ -152,6 +156,17 @@ static struct uuid handler_id(struct arena *arena, const struct execution *x, ui
   return child_id_by_creation(arena, &origin, retries, x->created_at);
 }
 
+/* Postpones *start_at while the run's children may be calling steps. */
+static enum ff_rc wait_for_children(struct tx *tx, const struct execution *x, int64_t *start_at) {
+  int64_t limit = add_saturating(x->completed_at, CHILDREN_WAIT_MS);
+  bool is_overdue = limit <= tx_now(tx), have_stopped = false;
+  if (!x->child_count || limit <= *start_at) return FF_OK;
+  enum ff_rc rc = descendants_have_stopped(tx, x, is_overdue, &have_stopped);
+  if (rc != FF_OK) return unless_unreadable(rc);
+  if (!have_stopped) *start_at = is_overdue ? tx_now(tx) + CHILDREN_RECHECK_MS : limit;
+  return FF_OK;
+}
+
 enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
                                const struct after_failure *loaded) {
   uint64_t epoch = x->current_lease_epoch;
@@ -167,6 +182,7 @@ enum ff_rc after_failure_start(struct tx *tx, struct execution *x,
       .input_payload = describe(arena, x, loaded),
       .payload_encoding = TEXT_LIT("json")};
   struct create_prep prep;
+  if (!loaded->is_immediate) TRY(wait_for_children(tx, x, &args.delay_until));
   TRY(run_prepare(ORIGIN_FAILURE_HANDLER, &args, &prep, arena));
   prep.delay_lasts = true;
   struct new_run run = {
@@ -226,7 +242,6 @@ bool after_failure_is_delayed(const struct execution *x) {
 }
 
 enum ff_rc after_failure_awaits_steps(struct tx *tx, const struct execution *x, bool *awaits) {
-  enum { ANCESTORS_MAX = 16 }; /* each takes a round of loading */
   *awaits = false;
   if (x->terminal_outcome != FF_terminal_outcome_cancelled) return FF_OK;
   /* An unfinished ancestor counts, because the cancellation of its child usually fails it. */
@@ -243,6 +258,34 @@ enum ff_rc after_failure_awaits_steps(struct tx *tx, const struct execution *x, 
     if (*awaits) break;
   }
   return FF_OK;
+}
+
+enum ff_rc after_failure_extend_delay(struct tx *tx, struct execution *handler, bool *is_extended) {
+  struct execution key = {.partition = handler->partition, .id = handler->detached_from};
+  const struct execution *x = NULL;
+  int64_t start_at = 0;
+  if (after_failure_is_delayed(handler)) TRY(unless_unreadable(tx_get_execution(tx, &key, &x)));
+  if (x) TRY(wait_for_children(tx, x, &start_at));
+  *is_extended = start_at != 0;
+  if (start_at) handler->delay_until = start_at;
+  return FF_OK;
+}
+
+/* The timer does the search, so that many runs that stop together share one. */
+enum ff_rc after_failure_notify_ancestors(struct tx *tx, const struct execution *x) {
+  enum ff_rc worst = FF_OK;
+  for (int level = 0; level < ANCESTORS_MAX && !uuid_is_nil(x->parent_id); level++) {
+    struct execution parent = {.partition = x->partition, .id = x->parent_id};
+    const struct execution *handler = NULL;
+    x = NULL;
+    tx_note(unless_unreadable(tx_get_execution(tx, &parent, &x)), &worst);
+    if (!x || x->lifecycle_phase != FF_lifecycle_phase_terminal) break;
+    tx_note(after_failure_find(tx, x, &handler), &worst);
+    if (!after_failure_is_delayed(handler)) continue;
+    int64_t start_at = x->lease_was_lost ? lease_settles_at(x, x->current_lease_epoch) : 0;
+    tx_edit_execution(tx, handler)->delay_until = start_at > tx_now(tx) ? start_at : tx_now(tx);
+  }
+  return worst;
 }
 
 static enum ff_rc update_input(struct tx *tx, const struct execution *x,
@@ -265,10 +308,13 @@ enum ff_rc after_failure_settle(struct tx *tx, const struct execution *x, uint64
   if (!is_held && !lease_settles_at(x, epoch)) return FF_OK;
   TRY(after_failure_find(tx, x, &read));
   lease_set_settles_at(tx, tx_edit_execution(tx, x), epoch, until);
+  if (!until && x->terminal_outcome) TRY(after_failure_notify_ancestors(tx, x));
   if (!read || read->total_attempt_count || read->lifecycle_phase == FF_lifecycle_phase_terminal)
     return FF_OK;
   struct execution *handler = tx_edit_execution(tx, read);
-  if (is_latest && !until) execution_wake(tx, handler);
-  else if (is_latest && handler->delay_until) handler->delay_until = until;
+  bool awaits_children = false;
+  if (is_latest && !until) TRY(after_failure_extend_delay(tx, handler, &awaits_children));
+  if (is_latest && !until && !awaits_children) execution_wake(tx, handler);
+  if (is_latest && until && handler->delay_until) handler->delay_until = until;
   return update_input(tx, x, handler);
 }

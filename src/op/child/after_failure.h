@@ -8,6 +8,9 @@
  * until then. The worker's command `settle` moves that time. A finished run keeps it only if its worker sends that
  * command, and if a handler, which may be that of an ancestor, can wait for it.
  *
+ * The handler is also delayed until the run's children have stopped, because a step without `undoes` can reverse their
+ * work too. After 30 seconds, it waits only for those whose workers are still stopping them.
+ *
  * A task with immediate_after_failure starts its handler at once, and only the undos wait.
  *
  * A worker also sends that command before it ends a lease whose calls are still running, for example after a step's
@@ -46,6 +49,8 @@ bool after_failure_is_delayed(const struct execution *);
 /* Whether the run is cancelled, and its handler or that of an ancestor may undo its steps. A call that was
  * aborted could still take effect after that undo. A handler that starts at once doesn't count. */
 enum ff_rc after_failure_awaits_steps(struct tx *, const struct execution *, bool *) MUST_USE;
+/* The run has finished or settled, so the delayed handlers of its ancestors check their children again. */
+enum ff_rc after_failure_notify_ancestors(struct tx *, const struct execution *) MUST_USE;
 /* Sets a lease's time, where 0 means that no step is running, and updates a handler that has not started. */
 enum ff_rc after_failure_settle(struct tx *, const struct execution *, uint64_t epoch,
                                 int64_t until) MUST_USE;

@@ -49,6 +49,7 @@ enum ff_rc hook_run_ending(struct tx *tx, struct execution *x, enum ff_terminal_
 
 enum ff_rc hook_run_ended(struct tx *tx, struct execution *x, const struct run_ending *ending) {
   TRY(after_failure_start(tx, x, &ending->handler));
+  TRY(after_failure_notify_ancestors(tx, x));
   if ((x->mail_count || x->open_requests) && x->terminal_outcome == FF_terminal_outcome_success)
     TRY(race_check_unread_messages(tx, x));
   if (ending->hands_over) TRY(signal_start_hand_over(tx, x));

@@ -5,9 +5,11 @@
 
 #include "op/access/access.h"
 #include "op/child/after_failure.h"
+#include "op/execution/settle.h"
 #include "op/limit/run_status.h"
 #include "op/step/incomplete_undo.h"
 #include "op/step/phase.h"
+#include "op/step/warnings.h"
 
 static enum ff_rc explain_delay(struct tx *tx, const struct execution *handler,
                                 struct ff_str *sentence) {
@@ -16,6 +18,12 @@ static enum ff_rc explain_delay(struct tx *tx, const struct execution *handler,
   struct step_list steps = {0};
   struct ff_str awaited = TEXT_LIT("any running steps");
   TRY(tx_get_execution(tx, &key, &failed));
+  if (failed && failed->child_count && !lease_settles_at(failed, failed->current_lease_epoch)) {
+    *sentence = TEXT_LIT(
+        "waiting for the child runs of the failed run to stop; "
+        "a handler with the option `immediate` starts at once");
+    return FF_OK;
+  }
   if (!failed || !failed->unsettled.len) return FF_OK;
   if (access_sees_run(tx, failed)) TRY(steps_load_all(tx, failed, &steps));
   for (uint32_t i = 0; i < steps.count; i++) {
@@ -48,10 +56,11 @@ static enum ff_rc describe_handler(struct tx *tx, const struct execution *x,
   *out = (struct ff_blocker){.kind = TEXT_LIT("handler"),
                              .id = arena_text(tx_arena(tx), ff_text(id.text)),
                              .detail = ff_text(word)};
-  if (open)
-    out->detail = arena_printf(
-        tx_arena(tx), "%s%s; the undo of step \"" TEXT_FMT "\" did not complete", word,
-        handler->undo_alarm == UNDO_ALARM_DISMISSED ? " (dismissed)" : "", TEXT_ARG(open->name));
+  if (!open) return FF_OK;
+  struct ff_str step = step_label(tx_arena(tx), open->name, open->step_key);
+  const char *dismissed = handler->undo_alarm == UNDO_ALARM_DISMISSED ? " (dismissed)" : "";
+  out->detail = arena_printf(tx_arena(tx), "%s%s; the undo of step " TEXT_FMT " did not complete",
+                             word, dismissed, TEXT_ARG(step));
   return FF_OK;
 }
 

@@ -18,6 +18,8 @@ struct search {
   uint16_t partition;
   bool
       finds_reruns; /* also reads below the runs whose children were all idle when they completed */
+  bool finds_only_stopping; /* see descendants_have_stopped */
+  bool skips_unfinished;
   id_list busy;
 };
 
@@ -65,6 +67,13 @@ static enum ff_rc load_run(struct search *s, struct ff_str id, const struct exec
   return FF_OK;
 }
 
+static bool is_busy(const struct search *s, const struct execution *x) {
+  if (x->lifecycle_phase != FF_lifecycle_phase_terminal)
+    return !s->skips_unfinished || (x->cancel_asked.len && x->lease_expires_at > tx_now(s->tx));
+  if (!s->finds_only_stopping) return !execution_is_settled(s->tx, x);
+  return x->lease_was_lost && lease_settles_at(x, x->current_lease_epoch) > tx_now(s->tx);
+}
+
 /* Children come before the unchecked runs, so that the list stays short. */
 static enum ff_rc search_level(struct search *s, id_list *ids) {
   struct arena *arena = tx_arena(s->tx);
@@ -78,7 +87,7 @@ static enum ff_rc search_level(struct search *s, id_list *ids) {
     const struct execution *x = runs[at];
     struct step_list steps = {0};
     if (!x) continue;
-    if (x->lifecycle_phase != FF_lifecycle_phase_terminal || !execution_is_settled(s->tx, x)) {
+    if (is_busy(s, x)) {
       VEC_PUSH(arena, s->busy, ids->items[at]);
       continue;
     }
@@ -108,6 +117,26 @@ enum ff_rc descendants_drop_idle(struct tx *tx, uint16_t partition, struct ff_st
   add_lines(tx_arena(tx), &list, *ids);
   TRY(search_levels(&search, list, ids));
   *has_busy = search.busy.count != 0;
+  return FF_OK;
+}
+
+enum ff_rc descendants_have_stopped(struct tx *tx, const struct execution *x, bool is_overdue,
+                                    bool *have_stopped) {
+  struct search search = {.tx = tx,
+                          .partition = x->partition,
+                          .finds_only_stopping = true,
+                          .skips_unfinished = is_overdue};
+  struct step_list steps = {0};
+  struct ff_str remaining = {0};
+  id_list list = {0};
+  *have_stopped = false;
+  if (x->open_children && !is_overdue) return FF_OK;
+  TRY(steps_load_all(tx, x, &steps));
+  for (uint32_t i = 0; i < steps.count; i++)
+    if (steps.items[i]->state != FF_step_state_done)
+      add_children(tx_arena(tx), &list, (struct step_list){&steps.items[i], 1});
+  TRY(search_levels(&search, list, &remaining));
+  *have_stopped = is_overdue ? !search.busy.count : !remaining.len;
   return FF_OK;
 }
 

@@ -282,6 +282,10 @@ enum ff_rc steps_end_delay(struct tx *tx, struct execution *x, const struct step
                            bool *has_ended) {
   const struct execution *staged = x;
   int64_t limit = 0;
+  bool is_extended = false;
+  *has_ended = false;
+  TRY(after_failure_extend_delay(tx, x, &is_extended));
+  if (is_extended) return FF_OK;
   TRY(timer_hold_find_limit(tx, x, &limit));
   *has_ended = x->delay_until <= limit;
   if (!*has_ended) {

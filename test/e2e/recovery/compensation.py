@@ -174,7 +174,7 @@ def old_workers_do_not_redo(server):
 
 
 def an_undone_child_stops_first_and_is_replaced(server):
-    shop, bank = Shop(server, after_failure=True), Shop(server)
+    shop, bank = Shop(server, **IMMEDIATE), Shop(server)
     run = shop.begin(child("pay", bank))
     first = bank.resume(save("transfer"))["run"]
     shop.do(ERROR)
@@ -708,7 +708,53 @@ def a_handler_awaits_the_steps_of_a_cancelled_family(server):  # WP-27
     assert is_awaited(only_child), "the parent may fail next"
 
 
+def cancel_family(server):
+    """Only the grandchild's step is still running."""
+    shop, bank, card = Shop(server, after_failure=True), Shop(server), Shop(server)
+    shop.begin(child("pay", bank))
+    bank.resume(child("debit", card))
+    card.resume()
+    server.ok("POST", f"/v1/runs/{shop.run}/cancel", {})
+    until(lambda: status(server, card.run) == "cancelled")
+    shop.do(SETTLED)
+    bank.do(SETTLED)
+    card.do({"type": "settle"})
+    assert shop.is_idle()
+    assert "child runs of the failed run" in handler_of(shop)["why"]
+    return shop, card
+
+
+def handler_of(shop):
+    [handler] = shop.server.ok("GET", f"/v1/runs?task={shop.handler}")["runs"]
+    return get(shop.server, handler["id"])
+
+
+def the_handler_waits_for_the_steps_of_descendants(server):  # WP-28
+    shop, card = cancel_family(server)
+    card.do(SETTLED)
+    shop.handle(DONE)
+    assert handler_of(shop)["started_at"] < handler_of(shop)["created_at"] + 30_000, "it waited for the limit"
+
+
+def only_a_running_step_of_a_child_delays_the_handler_for_long(server):  # WP-28
+    shop, card = cancel_family(server)
+    advance(server, 31_000)
+    assert not shop.post("claim", **shop.claim_fields(tasks=[shop.handler], wait_ms=500))["runs"]
+    card.do(SETTLED)
+    shop.handle(DONE)
+
+    shop, bank = Shop(server, after_failure=True), Shop(server)
+    shop.begin(child("pay", bank))
+    bank.resume(ERROR)
+    retry(server, bank.run)  # the parent's failure doesn't end this child
+    shop.do(raised("pay"))
+    assert shop.is_idle()
+    advance(server, 30_000)
+    shop.handle(DONE)
+
+
 ON_EVERY_STORE = [
+    the_handler_waits_for_the_steps_of_descendants,
     a_handler_awaits_the_steps_of_a_cancelled_family,
     every_retry_redoes_undone_steps,
     an_incomplete_undo_blocks_the_retry,
@@ -729,6 +775,7 @@ ON_EVERY_STORE = [
     an_unusable_result_is_cleared,
 ]
 CASES = [
+    only_a_running_step_of_a_child_delays_the_handler_for_long,
     a_retry_of_the_handler_keeps_its_other_undos,
     a_manual_retry_after_cleanup_warns,
     old_workers_do_not_redo,

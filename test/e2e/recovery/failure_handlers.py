@@ -69,7 +69,7 @@ def the_latest_undo_of_a_key_decides_its_prefix(server):
 
 
 def every_child_stops_first_and_is_replaced(server):
-    shop, parts = NewShop(server), Shop(server)
+    shop, parts = NewShop(server, immediate_after_failure=True), Shop(server)
     group = [child("chunk", parts, key=key) for key in "12"]
     run = shop.begin(*group)
     earlier = [parts.resume(DONE)["run"], parts.resume()["run"]]
@@ -207,6 +207,17 @@ def fail_refund(server, ending, **definition):
     return shop, run
 
 
+def messages_name_the_key_of_a_step(server):
+    shop = NewShop(server)
+    run = shop.begin(fail("book", key="a"), save("book", key="b", started_after=1), raised("book", key="a"))
+    shop.handle(undo("book", key="b"), fail("refund", key="b"), raised("refund", key="b"))
+    for command in "retry", "why":
+        output = server.ff(command, run, "-o", "table")
+        assert 'the undo of step "book" with the key "b" did not' in output.stdout + output.stderr
+    run = Shop(server).begin(fail("book", key="a"), save("book", key="b", started_after=1), raised("book", key="a"))
+    assert '"book" with the key "b" started after step "book" with the key "a"' in server.ff("retry", run).stderr
+
+
 def an_incomplete_undo_is_stuck_until_it_is_resolved(server):
     shop, run = fail_refund(server, raised("refund"))
     for command in "get", "why":
@@ -326,6 +337,7 @@ WITH_TEST_CLOCK = [
     a_bulk_cancel_skips_handlers_unless_it_names_their_task,
     a_bulk_cancel_skips_the_descendants_of_handlers,
     invalid_names_are_rejected,
+    messages_name_the_key_of_a_step,
     a_delayed_handler_names_the_step,
     an_incomplete_undo_is_retained,
     ff_erases_the_children_of_a_deleted_run,

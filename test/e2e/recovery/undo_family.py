@@ -4,6 +4,7 @@ from e2e.recovery.compensation import (
     DONE,
     ERROR,
     HOURLY,
+    IMMEDIATE,
     SETTLED,
     Shop,
     child,
@@ -23,7 +24,7 @@ def retry_error(server: Server, run: str) -> str:
 
 
 def a_child_is_not_retried_with_an_undone_input(server: Server) -> None:
-    shop, depot, mailer = Shop(server, after_failure=True), Shop(server), Shop(server)
+    shop, depot, mailer = Shop(server, **IMMEDIATE), Shop(server), Shop(server)
     run = shop.begin(child("mail", mailer), save("charge"), child("ship", depot, input="ch_1", started_after=1))
     mailer.resume(ERROR)
     depot.resume(ERROR)
