@@ -34,8 +34,8 @@ PLANTED_BUGS = {
     "a cleanup step has no retries": (
         "not retried",
         "execution/step_attempt.py",
-        "is_final or self._call",
-        "is_final or self._call.operation.is_cleanup or self._call",
+        "is_final or operation.at_most_once",
+        "is_final or operation.is_cleanup or operation.at_most_once",
     ),
     "the handler of a cancelled run overtakes its running step": (
         "compensated too early",
