@@ -36,7 +36,8 @@ def migrate(store: Store, last_request: int = 0) -> int:
 
     started: list[subprocess.Popen[bytes]] = []
     requests = run_through_proxy(start, store.database.port, last_request)
-    assert started[0].returncode == (-signal.SIGKILL if requests == last_request else 0), started[0]
+    # The request that closes a connection has no response, so the program can exit before the kill.
+    assert started[0].returncode in (0, -signal.SIGKILL if requests == last_request else 0), started[0]
     return requests
 
 
