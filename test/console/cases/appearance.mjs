@@ -5,7 +5,8 @@ import { test, testChangingBrowser, until } from '../harness.mjs';
 
 test('an empty store shows how to start a run', async ({ ui, server }) => {
   await ui.open('');
-  assert.match(await ui.value('Commands'), new RegExp(`FF_URL=${server.origin}\n.*\nff submit greet`));
+  const ff = `ff --url ${server.origin}`;
+  assert.match(await ui.value('Commands'), new RegExp(`^${ff} work greet .*\n${ff} submit greet`));
   await ui.shows(/^Completed\s*0/, ui.card('Throughput'));
   await server.withSample();
   await ui.shows('order-1009', ui.card('Recent runs')); // without a reload
