@@ -261,7 +261,9 @@ static int run_pause(struct cli *cli, char **words, struct wishes *w) {
   call.namespace_ = ff_text(cli->namespace_);
   call.name = ff_text(words[0]);
   call.note = ff_text(w->note);
-  struct cli_reply reply = {"already paused", FF_outcome_updated, "paused"};
+  const char *unchanged =
+      call.note.len ? "already paused; the note was not changed" : "already paused";
+  struct cli_reply reply = {unchanged, FF_outcome_updated, "paused"};
   return cli_apply(cli, "pause_schedule", &call, words[0], reply);
 }
 

@@ -18,6 +18,8 @@ expect 2 schedule start tick
 has err "got 'start'"
 expect 0 schedule put report '30 2 * * *' report --zone Europe/Berlin
 expect 0 schedule pause report --note 'holidays'
+expect 0 schedule pause report --note 'audit'
+has out 'the note was not changed'
 expect 0 schedule list
 has out 'paused'
 expect 0 schedule get report
