@@ -10,6 +10,7 @@
 #include "op/message/requests.h"
 #include "op/reclaim/reclaim.h"
 #include "op/retry/replay_steps.h"
+#include "op/step/blocked_undo.h"
 #include "op/step/race_warnings.h"
 #include "op/step/recorded_calls.h"
 #include "op/step/step_log.h"
@@ -332,7 +333,9 @@ static enum ff_rc release_run(struct command_call *c) {
   TRY(execution_load(c->tx, c->prep->handle.execution, &read, c->e));
   TRY(fence_check(c->tx, read, &fence, FENCE_FULL, c->e));
   if (c->args->release.crashed) return reclaim_crashed(c, tx_edit_execution(c->tx, read));
-  release(c->tx, tx_edit_execution(c->tx, read), c->args->release.delay_ms);
+  uint64_t delay_ms = c->args->release.delay_ms;
+  TRY(blocked_undo_back_off(c->tx, read, &delay_ms));
+  release(c->tx, tx_edit_execution(c->tx, read), delay_ms);
   return FF_OK;
 }
 

@@ -7,6 +7,7 @@
 #include "op/child/after_failure.h"
 #include "op/execution/settle.h"
 #include "op/limit/run_status.h"
+#include "op/step/blocked_undo.h"
 #include "op/step/incomplete_undo.h"
 #include "op/step/phase.h"
 #include "op/step/warnings.h"
@@ -39,6 +40,23 @@ static enum ff_rc explain_delay(struct tx *tx, const struct execution *handler,
   return FF_OK;
 }
 
+static enum ff_rc mention_blocked_undo(struct tx *tx, const struct execution *handler,
+                                       struct ff_str *sentence) {
+  const struct execution *blocker = NULL;
+  uint8_t status = 0;
+  struct ff_id id;
+  TRY(blocked_undo_find_blocker(tx, handler, &blocker));
+  if (!blocker || !access_sees_run(tx, blocker)) return FF_OK;
+  TRY(run_status(tx, blocker, &status));
+  exec_id_format_plain(execution_id_of(blocker), &id);
+  *sentence = arena_printf(tx_arena(tx),
+                           TEXT_FMT
+                           "; an undo is waiting for child run %s (%s), so let that run finish, "
+                           "or cancel it to skip its cleanup",
+                           TEXT_ARG(*sentence), id.text, ff_word(FF_WORD_run_status, status));
+  return FF_OK;
+}
+
 static enum ff_rc describe_handler(struct tx *tx, const struct execution *x,
                                    struct ff_blocker *out) {
   const struct execution *handler = NULL;
@@ -67,6 +85,7 @@ static enum ff_rc describe_handler(struct tx *tx, const struct execution *x,
 enum ff_rc mention_failure_handler(struct tx *tx, const struct execution *x,
                                    struct ff_str *sentence, struct ff_blocker *blocker) {
   if (after_failure_is_delayed(x)) return explain_delay(tx, x, sentence);
+  TRY(mention_blocked_undo(tx, x, sentence));
   if (undo_is_incomplete(x) && !run_has_stuck_signals(x))
     *sentence = arena_printf(tx_arena(tx),
                              TEXT_FMT "; an undo did not complete, so retry or dismiss this run",

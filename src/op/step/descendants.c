@@ -11,6 +11,9 @@
 /* The limits of one transaction. Each level takes two rounds of loading. */
 enum { LEVELS_MAX = 8, RUNS_PER_LEVEL = 1000, STEPS_PER_LEVEL = 2000 };
 
+/* A cleanup step has no time limit, so the wait of a failure handler needs one. */
+enum { CLEANUP_WAIT_MS = 5 * 60 * 1000 };
+
 typedef VEC(struct ff_str) id_list;
 
 struct search {
@@ -20,6 +23,7 @@ struct search {
       finds_reruns; /* also reads below the runs whose children were all idle when they completed */
   bool finds_only_stopping; /* see descendants_have_stopped */
   bool skips_unfinished;
+  int64_t awaits_cleanup_until; /* until then, a run that a worker is cancelling is not skipped */
   id_list busy;
 };
 
@@ -68,8 +72,10 @@ static enum ff_rc load_run(struct search *s, struct ff_str id, const struct exec
 }
 
 static bool is_busy(const struct search *s, const struct execution *x) {
-  if (x->lifecycle_phase != FF_lifecycle_phase_terminal)
-    return !s->skips_unfinished || (x->cancel_asked.len && x->lease_expires_at > tx_now(s->tx));
+  if (x->lifecycle_phase != FF_lifecycle_phase_terminal) {
+    bool is_cancelling = x->cancel_asked.len && x->lease_expires_at > tx_now(s->tx);
+    return !s->skips_unfinished || (is_cancelling && tx_now(s->tx) < s->awaits_cleanup_until);
+  }
   if (!s->finds_only_stopping) return !execution_is_settled(s->tx, x);
   return x->lease_was_lost && lease_settles_at(x, x->current_lease_epoch) > tx_now(s->tx);
 }
@@ -125,7 +131,8 @@ enum ff_rc descendants_have_stopped(struct tx *tx, const struct execution *x, bo
   struct search search = {.tx = tx,
                           .partition = x->partition,
                           .finds_only_stopping = true,
-                          .skips_unfinished = is_overdue};
+                          .skips_unfinished = is_overdue,
+                          .awaits_cleanup_until = add_saturating(x->completed_at, CLEANUP_WAIT_MS)};
   struct step_list steps = {0};
   struct ff_str remaining = {0};
   id_list list = {0};

@@ -14,12 +14,13 @@
 
 /* The list of the children of these steps. */
 struct ff_str descendants_of_steps(struct arena *, struct step_list);
-/* Replaces idle runs with their children, as far as one transaction allows. An empty list means that all are idle. */
+/* Replaces idle runs with their children, as far as one transaction allows. An empty list means that all are idle.
+ * Busy runs come last. */
 enum ff_rc descendants_drop_idle(struct tx *, uint16_t partition, struct ff_str *ids,
                                  bool *has_busy) MUST_USE;
 /* Whether the children that didn't complete, and their descendants, have finished and their running steps have
  * returned. A call that timed out may hang, so it doesn't count. With `is_overdue`, an unfinished run counts only while
- * a worker is cancelling it, and the runs that one transaction can't reach don't count. */
+ * a worker is cancelling it, for at most 5 minutes, and the runs that one transaction can't reach don't count. */
 enum ff_rc descendants_have_stopped(struct tx *, const struct execution *, bool is_overdue,
                                     bool *have_stopped) MUST_USE;
 /* Call this before deleting these steps of the run. */

@@ -4,6 +4,7 @@
 #include "op/step/undo.h"
 
 #include "base/lines.h"
+#include "op/step/blocked_undo.h"
 #include "op/step/descendants.h"
 #include "op/step/incomplete_undo.h"
 #include "op/values/digest.h"
@@ -181,24 +182,28 @@ enum ff_rc undo_check_names(struct ff_strs names, struct ff_error *e) {
   return FF_OK;
 }
 
-/* Each line of undo_waits has a digest of the named children, a tab, and an ID that remains of their search. */
+/* Each line of undo_waits has a digest of the named children, a tab, and an ID that remains of their search.
+ * See blocked_undo.h for the other lines. */
 static enum ff_rc check_children_are_idle(struct tx *tx, struct execution *handler,
                                           struct ff_str ids, bool *are_idle) {
   struct arena *arena = tx_arena(tx);
   struct ff_str digest = text_cut(sha256_hex(arena, ids), 16);
+  struct ff_str busy_key = arena_printf(arena, BLOCKED_UNDO_PREFIX TEXT_FMT, TEXT_ARG(digest));
   VEC(struct ff_str) own = {0}, kept = {0};
   for (struct ff_str rest = handler->undo_waits, line; lines_next(&rest, &line);) {
     if (text_equal(line_pair(line).key, digest)) VEC_PUSH(arena, own, line_pair(line).value);
-    else VEC_PUSH(arena, kept, line);
+    else if (!text_equal(line_pair(line).key, busy_key)) VEC_PUSH(arena, kept, line);
   }
   if (own.count) ids = lines_join(arena, (struct ff_strs){own.items, own.count});
   bool has_busy = false;
   TRY(descendants_drop_idle(tx, handler->partition, &ids, &has_busy));
   *are_idle = !ids.len;
   /* After a wait the search restarts, because an idle run may have been retried in the meantime. */
-  for (struct ff_str id; !has_busy && lines_next(&ids, &id);)
-    VEC_PUSH(arena, kept,
-             arena_printf(arena, TEXT_FMT "\t" TEXT_FMT, TEXT_ARG(digest), TEXT_ARG(id)));
+  struct ff_str key = has_busy ? busy_key : digest;
+  for (struct ff_str id; lines_next(&ids, &id);) {
+    if (has_busy && ids.len) continue; /* the list ends with a busy run */
+    VEC_PUSH(arena, kept, arena_printf(arena, TEXT_FMT "\t" TEXT_FMT, TEXT_ARG(key), TEXT_ARG(id)));
+  }
   handler->undo_waits = lines_join(arena, (struct ff_strs){kept.items, kept.count});
   return FF_OK;
 }

@@ -7,6 +7,7 @@
 #include "op/execution/task_and_queue.h"
 #include "op/limit/run_status.h"
 #include "op/limit/undefined.h"
+#include "op/step/blocked_undo.h"
 #include "op/step/incomplete_undo.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
@@ -33,6 +34,9 @@ static const struct stuck_cause no_undoes = {
 static const struct stuck_cause undo_incomplete = {
     "undo_incomplete", 0, "an undo did not complete",
     "retry the handler's run, or undo the step yourself and dismiss that run"};
+static const struct stuck_cause undo_blocked = {"undo_blocked", STALL_MS,
+                                                "an undo is waiting for a paused child run",
+                                                "resume or cancel the child, which `ff why` names"};
 static const struct stuck_cause unread_signals = {
     "unread_signals", 0, "the run failed with unread signals", "retry or dismiss it"};
 static const struct stuck_cause no_slot = {"no_slot", STALL_MS,
@@ -195,6 +199,19 @@ static void classify_running(struct tx *tx, const struct execution *x, struct st
   }
 }
 
+/* A child that lacks a worker raises its own alarm, but a paused child doesn't. */
+static enum ff_rc check_undo_is_blocked(struct tx *tx, const struct execution *x,
+                                        struct stuck_finding *out) {
+  const struct execution *blocker = NULL;
+  uint8_t status = 0;
+  TRY(blocked_undo_find_blocker(tx, x, &blocker));
+  if (blocker) TRY(run_status(tx, blocker, &status));
+  if (status != FF_run_status_paused) return FF_OK;
+  out->cause = &undo_blocked;
+  out->since = x->created_at;
+  return FF_OK;
+}
+
 enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
                           struct stuck_finding *out) {
   struct tx *tx = c->sample->tx;
@@ -216,6 +233,8 @@ enum ff_rc stuck_classify(struct stuck_classifier *c, const struct execution *x,
     *out = (struct stuck_finding){.cause = &overdue, .queue = out->queue, .since = due_at};
     return worst;
   }
+  tx_note(check_undo_is_blocked(tx, x, out), &worst);
+  if (out->cause) return worst;
   if (is_delayed && x->wait_status == FF_run_status_throttled)
     tx_note(check_limit_is_defined(tx, x, out), &worst);
   if (is_delayed || x->grant_expires_at > tx_now(tx)) return worst;

@@ -6,6 +6,7 @@
 #include "base/lines.h"
 #include "op/execution/task_and_queue.h"
 #include "op/limit/queue.h"
+#include "op/step/phase.h"
 #include "op/tx/listing.h"
 #include "op/task/hold.h"
 #include "op/task/task.h"
@@ -19,6 +20,7 @@ enum {
   RUNNING_ROWS = 500,
   PROBE_ROWS = 20, /* of a range that a backlog has hidden */
   SEEKS_MAX = 8,
+  ANCESTORS_MAX = 8,
   PROBES_MAX = 100
 };
 
@@ -188,6 +190,29 @@ static enum ff_rc add_incomplete_undos(struct stuck_sample *s) {
   return FF_OK;
 }
 
+static enum ff_rc add_handlers_above(struct stuck_sample *s, const struct execution *x) {
+  for (int level = 0; level < ANCESTORS_MAX && !uuid_is_nil(x->parent_id); level++) {
+    struct execution parent = {.partition = x->partition, .id = x->parent_id};
+    const struct execution *handler = NULL;
+    if (tx_get_execution(s->tx, &parent, &x) == FF_MISS) return FF_MISS;
+    if (!x || x->lifecycle_phase != FF_lifecycle_phase_terminal) break;
+    TRY(after_failure_find(s->tx, x, &handler));
+    if (handler && handler->undo_waits.len) VEC_PUSH(tx_arena(s->tx), s->runs, handler);
+  }
+  return FF_OK;
+}
+
+/* Other timers would hide a handler whose undo waits for a paused run, so it is found through that run. */
+static void add_blocked_undos(struct stuck_sample *s) {
+  static const struct execution paused = {.blocking_reason = FF_blocking_reason_paused_by_operator};
+  struct stuck_sample held = {.tx = s->tx};
+  add_range(&held, INDEX_execution_held, &paused, false, HEAD_ROWS);
+  if (held.worst == FF_MISS) tx_note(FF_MISS, &s->worst);
+  for (uint32_t i = 0; i < held.runs.count; i++)
+    if (held.runs.items[i]->cancel_asked.len)
+      tx_note(add_handlers_above(s, held.runs.items[i]), &s->worst);
+}
+
 static enum ff_rc load_workers(struct stuck_sample *s) {
   VEC(struct roster_entry) live = {0};
   struct tx_scan scan;
@@ -266,6 +291,7 @@ enum ff_rc stuck_sample_load(struct tx *tx, const struct shared_backlog *backlog
   }
   if (s->omits_backlog) add_oldest_runs(s, backlog);
   tx_note(add_incomplete_undos(s), &s->worst);
+  add_blocked_undos(s);
   TRY(s->worst);
   sort_runs(s);
   return FF_OK;

@@ -753,6 +753,50 @@ def only_a_running_step_of_a_child_delays_the_handler_for_long(server):  # WP-28
     shop.handle(DONE)
 
 
+def a_hung_cleanup_delays_the_handler_for_five_minutes(server):  # WP-28
+    shop, bank = Shop(server, after_failure=True), Shop(server)
+    run = shop.begin(child("pay", bank))
+    bank.resume(PAID)
+    bank.receive_request()
+    bank.do(fail("tidy", final=False, retries=1, cleanup=True))
+    ask(server, run)
+    shop.do(CANCELLED)
+    advance(server, 4 * MINUTE_MS)
+    assert not shop.post("claim", **shop.claim_fields(tasks=[shop.handler], wait_ms=500))["runs"]
+    advance(server, 2 * MINUTE_MS)
+    shop.handle()
+    assert (shop.do(undo("pay")), status(server, bank.run)) == ({}, "running")
+
+
+def an_undo_that_waits_for_a_paused_child_is_stuck(server):  # WP-29
+    def stuck_causes():
+        groups = server.operation("count_stuck_runs").get("groups", [])
+        return [group["cause"] for group in groups if group.get("task") == shop.handler]
+
+    shop, bank = Shop(server, after_failure=True), Shop(server)
+    run = shop.begin(child("pay", bank))
+    bank.resume(PAID, {"type": "suspend"})
+    server.ok("POST", f"/v1/runs/{bank.run}/pause", {})
+    ask(server, run)
+    shop.do(CANCELLED)
+    for wait_ms, delay_ms, causes in (MINUTE_MS, 6000, []), (9 * MINUTE_MS, 30_000, ["undo_blocked"]):
+        advance(server, wait_ms)
+        shop.handle()
+        assert shop.do(undo("pay")) == {}
+        shop.do({"type": "release", "delay_ms": 1000})
+        advance(server, delay_ms - 2)
+        assert (shop.is_idle(), stuck_causes()) == (True, causes)
+    for _ in range(25):  # earlier timers must not hide the handler
+        server.submit("other", delay="1ms")
+    assert f"an undo is waiting for child run {bank.run} (paused)" in server.ff("why", shop.run).stdout
+    assert "an undo is waiting for a paused child run" in server.ff("doctor").stdout
+    server.ok("POST", f"/v1/runs/{bank.run}/cancel", {})
+    assert stuck_causes() == []
+    advance(server, 2)
+    shop.handle()
+    assert shop.do(undo("pay"))["started"]
+
+
 ON_EVERY_STORE = [
     the_handler_waits_for_the_steps_of_descendants,
     a_handler_awaits_the_steps_of_a_cancelled_family,
@@ -775,6 +819,8 @@ ON_EVERY_STORE = [
     an_unusable_result_is_cleared,
 ]
 CASES = [
+    an_undo_that_waits_for_a_paused_child_is_stuck,
+    a_hung_cleanup_delays_the_handler_for_five_minutes,
     only_a_running_step_of_a_child_delays_the_handler_for_long,
     a_retry_of_the_handler_keeps_its_other_undos,
     a_manual_retry_after_cleanup_warns,
