@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -121,6 +122,31 @@ def test_it_learns_which_steps_were_interrupted(app: TestApp) -> None:
     run.cancel()
     until(lambda: interrupted)
     assert interrupted == ["charge"]
+
+
+@pytest.mark.parametrize(("has_handler", "grace"), [(False, "1h"), (True, "1s")])
+def test_a_child_without_steps_is_spared_only_for_a_handler(tmp_path: Path, has_handler: bool, grace: str) -> None:
+    app, events = App(tmp_path / "jobs.db"), []
+
+    @app.task
+    async def poll(task: AsyncTask) -> None:
+        events.append("began")
+        try:
+            await asyncio.Event().wait()
+        finally:
+            events.append("stopped")
+
+    @app.task
+    def order(task: Task) -> None:
+        task.run("poll", poll.call())
+
+    if has_handler:
+        order.after_failure(lambda task, failure: None)
+    with app.worker(grace=grace):
+        run = order.submit()
+        until(lambda: events)
+        run.cancel()
+        until(lambda: "stopped" in events)
 
 
 def test_invalid_handlers_are_rejected() -> None:

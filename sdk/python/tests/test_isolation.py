@@ -5,6 +5,8 @@ import os
 import signal
 import subprocess
 import sys
+import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -16,6 +18,8 @@ from flowfabric.runtime.isolation.isolated_process import IsolatedProcess
 from flowfabric.runtime.protocol.registration import process_start
 from flowfabric.testing import TestApp
 from helpers import log_of, until
+
+ABORT_WAIT_S = 3  # longer than a worker takes to notice a cancellation and to abort the run
 
 JOBS = """
 import asyncio, ctypes, os, subprocess, threading, time
@@ -163,6 +167,26 @@ def hung_order(task):
 for order in sync_order, async_order, hung_order:
     order.after_failure(lambda task, failure: note("undo", failure.step_result("charge"), *failure.interrupted))
 
+def sync_payment(task):
+    note("charged", asyncio.run(charge_slowly()))
+
+async def async_payment(task):
+    note("charged", await charge_slowly())
+
+def step_payment(task):
+    task.step("charge", sync_payment, None)
+
+payments = {}
+for function in sync_payment, async_payment, step_payment:
+    payments[function.__name__] = app.task(function)
+    payments[f"isolated_{function.__name__}"] = isolated(name=f"isolated_{function.__name__}")(function)
+
+@app.task
+def purchase(task, payment):
+    task.run("pay", payments[payment].call())
+
+purchase.after_failure(lambda task, failure: note("undo", len(noted("charged"))))
+
 def freeze_gently():
     note("frozen", os.getpid())
     time.sleep(3600)
@@ -263,6 +287,34 @@ def test_a_cancelled_step_finishes_before_its_undo(jobs: Any, task: str, caplog:
         jobs.note("go")
         until(lambda: jobs.noted("undo"))
     assert jobs.noted("undo") == [["receipt"]]
+
+
+@pytest.mark.parametrize("prefix", ["", "isolated_"])
+@pytest.mark.parametrize("payment", ["sync_payment", "async_payment"])
+def test_a_cancelled_child_without_steps_finishes_before_its_undo(jobs: Any, prefix: str, payment: str) -> None:
+    with jobs.app.worker(module="jobs:app", grace="1h"):
+        run = jobs.purchase.submit(prefix + payment)
+        until(lambda: jobs.noted("charging"))
+        run.cancel()
+        time.sleep(ABORT_WAIT_S)
+        jobs.note("go")
+        until(lambda: jobs.noted("undo"))
+    assert jobs.noted("undo") == [["1"]]
+
+
+@pytest.mark.parametrize("payment", ["step_payment", "isolated_step_payment", "async_payment"])
+def test_a_stopping_worker_waits_for_a_child_that_its_parent_will_undo(jobs: Any, payment: str) -> None:
+    with jobs.app.worker(module="jobs:app", grace="1h") as worker:
+        run = jobs.purchase.submit(payment)
+        until(lambda: jobs.noted("charging"))
+        run.cancel()
+        stopping = threading.Thread(target=worker.stop)
+        stopping.start()
+        stopping.join(ABORT_WAIT_S)
+        was_waiting = stopping.is_alive()
+        jobs.note("go")
+        stopping.join()
+    assert (was_waiting, jobs.noted("charged")) == (True, [["receipt"]])
 
 
 def test_a_cancelled_step_is_killed_when_the_grace_period_ends(jobs: Any) -> None:

@@ -31,7 +31,7 @@ from .forgotten_work import ForgottenWork
 from .lineage import Lineage
 from .race_losers import RaceLosers
 from .signal_branch import SignalBranch
-from .step_execution import StepExecution
+from .step_execution import POLL_S, StepExecution
 from .task_groups import (
     ANYIO_MODULE,
     CancelAskedInGroup,
@@ -449,6 +449,18 @@ class Branches:
         self._is_unwinding = True
         if self._timer:
             self._timer.cancel()
+        self._cancel_unless_undoable()
+
+    def _is_undoable_call(self) -> bool:
+        if not self._invocation.is_lost or self._waiting or (self._forgotten and self._forgotten.returned):
+            return False
+        with self._invocation.lock:  # the thread that noticed the loss sets `undoable_until` while it holds the lock
+            return time.monotonic() < self._session.undoable_until and self._session.is_lost_without_steps()
+
+    def _cancel_unless_undoable(self) -> None:
+        if self._is_undoable_call():
+            self._loop.call_later(POLL_S, self._cancel_unless_undoable)
+            return
         if self._invocation.is_suspended and self._busy_since and any(map(self._is_busy, self._branches)):
             self._warn_once(
                 f"was suspended while a branch had been awaiting something other than task for {BUSY_S:g} s. "

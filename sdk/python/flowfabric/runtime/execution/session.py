@@ -110,6 +110,11 @@ class Session:
         with self.invocation.lock:
             return self.invocation.has_steps()
 
+    def is_lost_without_steps(self) -> bool:
+        """A running function that has no steps is itself the call that a handler may undo. Needs the run's lock."""
+        run = self.invocation
+        return run.is_lost and self in self.running and not (self.definition.batch_size or run.has_steps())
+
     def fail_run(self, error: Exception) -> Exception:
         """Returns the error to raise."""
         self.violation = self.violation or error

@@ -61,6 +61,7 @@ class IsolatedProcess:
     is_ready = False
     must_die = False
     _spared_job: Job | None = None  # its steps continue until its `undoable_until`
+    _has_steps = False  # waits and children are steps too
     failure = ""  # why the process could not start
 
     def __init__(self, worker: Worker, owner: Owner, running_steps: RunningSteps, terms: Fields) -> None:
@@ -76,6 +77,7 @@ class IsolatedProcess:
     def run(self, job: Job, place: Fields) -> None:
         """`job` has already been assigned."""
         claims = [run.claim for run in job.runs]
+        self._has_steps = "history" in claims[0]
         now = time.monotonic()
         self._watch_at = now + WATCH_AFTER_S
         self._expire_at = now + max(claim.get("timeout_ms", math.inf) for claim in claims) / 1000 + EXPIRE_AFTER_S
@@ -87,14 +89,18 @@ class IsolatedProcess:
 
     def kill_after_cleanup(self) -> None:
         """The lease is lost. A running cleanup step gets the grace period, unless the run's time is up. So does a step
-        that a failure handler waits for, because an aborted call could take effect after the undo."""
+        or a function without steps that a failure handler waits for, because an aborted call could take effect after
+        the undo."""
         job = self.job
         if job and not job.invocation.loss_reason and self._steps.has_cleanup():
             self._kill_at = min(self._kill_at, self._expire_at, time.monotonic() + self._worker.grace_s)
-        elif job and job.undoable_until and self._steps.note_unsaved(job.invocation):
+        elif job and job.undoable_until and (self._steps.note_unsaved(job.invocation) or self._is_one_call(job)):
             self._spared_job = job
         else:
             self.kill()
+
+    def _is_one_call(self, job: Job) -> bool:
+        return not (self._has_steps or job.definition.batch_size)
 
     def ask_to_exit(self) -> None:
         self._writer.write(encode(("exit",)))
@@ -224,6 +230,7 @@ class IsolatedProcess:
     def _on_command(self, number: int, kind: str, lease: str, text: str, value: str | None, is_last: bool) -> None:
         job, fields = self.job, json.loads(text)
         run = next((run for run in job.runs if run.lease == lease), None) if job else None
+        self._has_steps |= bool(run and "name" in fields)
         ends_run = False
         if job and run and is_last:
             with run.lock:

@@ -35,7 +35,12 @@ class Settlement:
         self._due = 0.0
         self._deadline = time.monotonic() + run.host.grace_s
         self.is_final = False
-        self.undoable_task: str = run.claim.get("task", "") if delays_stop else ""
+        self._delays_stop = delays_stop
+
+    def undoable_task(self) -> str:
+        """The run's task, if a stopping worker waits for the run. Only the server knows of an ancestor's handler."""
+        is_awaited = self._job and time.monotonic() < self._job.undoable_until
+        return self._run.claim.get("task", "") if self._delays_stop or is_awaited else ""
 
     def report_if_due(self) -> None:
         run, now = self._run, time.monotonic()
@@ -56,7 +61,7 @@ class Settlement:
     def warn_if_abandoned(self) -> None:
         run = self._run
         with run.lock:
-            is_abandoned = not self.undoable_task and has_running_calls(run, self._job)
+            is_abandoned = not self.undoable_task() and has_running_calls(run, self._job)
         if is_abandoned:
             log.warning(
                 "the worker is stopping without the result of a step of run %s, so a retry can repeat the step; "
@@ -66,7 +71,9 @@ class Settlement:
 
     def _has_running_steps(self) -> bool:
         run, job = self._run, self._job
-        return bool(run.unanswered or (job and job.needs_process)) or has_running_calls(run, job)
+        if job and (job.needs_process or (may_be_undone(run, job) and job.is_lost_without_steps())):
+            return True
+        return bool(run.unanswered) or has_running_calls(run, job)
 
 
 def has_running_calls(run: Invocation, session: Session | None) -> bool:
@@ -121,7 +128,7 @@ class LostLeases:
     def wait_for_undoable_steps(self, deadline: float) -> list[str]:
         """Waits for the steps whose results a handler needs. Returns the tasks that still have such steps running."""
         while True:
-            tasks = [one.undoable_task for one in list(self._settlements) if one.undoable_task]
+            tasks = [task for one in list(self._settlements) if (task := one.undoable_task())]
             if not tasks or time.monotonic() >= deadline:
                 return tasks
             time.sleep(POLL_S)
