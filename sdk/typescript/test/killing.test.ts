@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { App, type Run, TestApp } from "flowfabric";
 import { collect, reaches, until } from "./helpers.js";
 import { isAlive, Project } from "./project.js";
@@ -144,6 +145,46 @@ test("a cancelled run's step finishes before its failure handler", async (contex
   project.write("go");
   await until(() => project.notes().length === 2);
   assert.equal(project.notes()[1], "receipt");
+});
+
+const PAYMENTS = `
+const charge = async (signal) => (note("charging"), await opened("go"), note(signal.aborted ? "aborted" : "charged"));
+const payments = {
+  direct: app.task("direct", (task) => charge(task.abortSignal)),
+  isolatedDirect: isolated("isolatedDirect", {}, (task) => charge(task.abortSignal)),
+  isolatedStep: isolated("isolatedStep", {}, (task) => task.step("charge", ({ signal }) => charge(signal))),
+};
+app.task("checkout", (task, payment) => task.run("pay", payments[payment])).afterFailure(() => note("undo"));`;
+const ABORT_WAIT_MS = 3000; // longer than a worker takes to notice a cancellation and to abort the run
+
+for (const payment of ["direct", "isolatedDirect"]) {
+  test(`a cancelled child without steps finishes before its parent's failure handler (${payment})`, async (context) => {
+    const { project } = startWorker(context, PAYMENTS, `grace: "1h"`);
+    const run = await project.submit("checkout", payment);
+    await until(() => project.notes().length > 0);
+    await run.cancel();
+    await delay(ABORT_WAIT_MS);
+    project.write("go");
+    await until(() => project.notes().includes("undo"));
+    assert.deepEqual(project.notes(), ["charging", "charged", "undo"]);
+  });
+}
+
+test("a stopping worker waits for a child that its parent's failure handler will undo", async (context) => {
+  const project = new Project(context, TASKS + PAYMENTS);
+  const source = `const { app } = await import("./tasks.mjs");
+    const worker = await app.worker({ module: "tasks.mjs", grace: "1h" });
+    process.once("SIGUSR2", () => worker.stop().then(() => console.log("stopped")));`;
+  const worker = project.node("--input-type=module", "-e", source);
+  const run = await project.submit("checkout", "isolatedStep");
+  await until(() => project.notes().length > 0);
+  await run.cancel();
+  worker.child.kill("SIGUSR2");
+  await delay(ABORT_WAIT_MS);
+  project.write("go");
+  await worker.prints("stopped");
+  assert.deepEqual(project.notes(), ["charging", "charged"]);
+  assert.doesNotMatch(worker.output, /without the result of a step/);
 });
 
 test("a step that the handler has abandoned is killed after the grace period", async (context) => {

@@ -121,6 +121,10 @@ class IsolatedHost implements Host {
     this.channel.report({ type: "extendTimeout", byMs });
   }
 
+  onFirstStep(): void {
+    this.channel.report({ type: "firstStep" });
+  }
+
   /** Steps that may be undone continue, because the worker kills this process unless a handler waits for them. */
   onLeaseLost(run: Invocation): void {
     run.sparedCalls?.keep();

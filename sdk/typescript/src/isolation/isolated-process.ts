@@ -152,6 +152,8 @@ export class IsolatedProcess {
         if (report.isLent && job)
           void this.host.lendSlot(job[0], () => new Promise<void>((end) => (this.endLoan = end)));
         return;
+      case "firstStep":
+        return job && void (job[0].hasSteps = true);
       case "stepStarted":
         return this.#noteStep({ ...report.step, startedAt: clock() - Math.max(0, Date.now() - report.sentAt) });
       case "stepTimeout":

@@ -13,6 +13,8 @@ export class IsolatedRun extends Invocation {
   override reported = AFTER_ALL_STEPS;
   /** The steps that are executing in the process, by `stepId`. */
   readonly steps = new Map<string, RunningStep>();
+  /** The process has opened a step or a wait. */
+  hasSteps = false;
   /** Called when the worker, and not the process, ends the invocation. */
   onInterrupted?: () => void;
   onShutdown?: (notice: ShutdownNotice) => void;
@@ -41,6 +43,10 @@ export class IsolatedRun extends Invocation {
   override stop(outcome: Outcome): void {
     super.stop(outcome);
     this.onInterrupted?.();
+  }
+
+  override isRunningWithoutSteps(): boolean {
+    return !!this.onInterrupted && !this.definition.isBatch && !this.hasSteps && !this.claim.history;
   }
 
   override running(): object[] | undefined {

@@ -38,6 +38,7 @@ export type Report =
   | { type: "extendTimeout"; byMs: number }
   | { type: "lend"; isLent: boolean }
   /** `sentAt` is the wall-clock time, because the worker may read the report much later. */
+  | { type: "firstStep" }
   | { type: "stepStarted"; step: RunningStep; sentAt: number }
   /** `fields` are those of the step's `fail_step` command, should it time out. */
   | { type: "stepTimeout"; id: string; fields: object }

@@ -109,7 +109,9 @@ export class Dispatcher implements Host {
     const drained = new AbortController();
     const forStepsMs = this.settings.useFullGrace && graceMs > 0 ? Number.MAX_SAFE_INTEGER : graceMs;
     void announceShutdown(this.call, this.held, forStepsMs, drained.signal);
-    const hasHandler = (run: Invocation) => run.definition?.fields.after_failure;
+    // Only the server knows of an ancestor's handler, and calls are spared for as long as that handler waits.
+    const hasHandler = (run: Invocation) =>
+      run.definition?.fields.after_failure ?? run.sparedCalls?.isAborted === false;
     await until(() => this.held.size === 0 && ![...this.#unsettled].some(hasHandler), graceMs);
     drained.abort();
     if (graceMs > 0) this.#warnAboutInterruptedRuns(graceMs);

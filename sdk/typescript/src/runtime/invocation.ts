@@ -72,6 +72,7 @@ export interface Host {
    */
   enforceTimeout?(step: RunningStep, fields: object, timeOut: () => void): void;
   onTimeoutExtended?(run: Invocation, byMs: number): void;
+  onFirstStep?(): void;
   onLeaseLost?(run: Invocation, event?: LostEvent): void;
   delayUndos?(run: Invocation): void;
   endUndecryptable(run: Invocation, error: DecryptionFailed, step?: WireStep): void;
@@ -212,6 +213,7 @@ export class Invocation {
   /** Throws, before anything has had an effect, if one of the steps could not be saved. */
   open<T>(name: string, keys: string[], plan: Plan<T>, isCleanup: boolean): Operation<T> {
     this.#checkNewSteps(name, keys, plan);
+    if (this.#uses.size === 0) this.host.onFirstStep?.();
     const steps = keys.map((key) => this.history.step(name, key, plan.kind));
     const operation = new Operation(plan, steps as [SavedStep], isCleanup, this.#turn, this);
     operation.ordinal = this.#uses.get(operation.steps[0]) ?? 0;
@@ -385,6 +387,11 @@ export class Invocation {
     return entries;
   }
 
+  /** A running handler that has no steps or waits is itself the call that a failure handler may undo. */
+  isRunningWithoutSteps(): boolean {
+    return !!this.inHandler && !this.definition.isBatch && this.#uses.size === 0 && !this.claim.history;
+  }
+
   hasUsed(step: SavedStep): boolean {
     return this.#uses.has(step);
   }
@@ -497,7 +504,8 @@ export class Invocation {
     this.isLost = true;
     if (!this.outcome) {
       const mayBeUndone = this.definition?.fields.after_failure ?? this.claim.parent;
-      if (mayBeUndone && this.host.onLeaseLost && this.running()) this.sparedCalls = new SparedCalls();
+      const isCalling = this.running() ?? this.isRunningWithoutSteps();
+      if (mayBeUndone && this.host.onLeaseLost && isCalling) this.sparedCalls = new SparedCalls();
       this.stop("interrupted");
       this.host.forget(this);
     }
@@ -584,6 +592,7 @@ export class Invocation {
     if (!this.inHandler || [...this.pending].some(({ isAwaited }) => isAwaited)) return;
     const { hooks, settings, stragglers } = this.host;
     const stopped = new Promise<void>((resolve) => (this.onHandlerStopped = resolve));
+    if (this.sparedCalls && this.isRunningWithoutSteps()) this.noteAbandonedCall(stopped);
     const holds = [...this.inHandler.map(({ claim }) => claim.run), ...(this.claim.limits ?? [])];
     stragglers.add(holds, stopped, settings.graceMs, () => {
       const problem = `the handler of run ${this.claim.run} is still running after its attempt ended`;

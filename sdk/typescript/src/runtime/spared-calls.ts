@@ -6,6 +6,7 @@ import { clearTimeout, setTimeout } from "./timers.js";
 const FIRST_RESULT_WAIT_MS = 2000; // the server may be unreachable
 
 export class SparedCalls {
+  isAborted = false;
   readonly #aborts: (() => unknown)[] = [];
   readonly #timer = setTimeout(() => this.abort(), FIRST_RESULT_WAIT_MS).unref();
 
@@ -19,6 +20,7 @@ export class SparedCalls {
   }
 
   abort(): void {
+    this.isAborted = true;
     clearTimeout(this.#timer);
     for (const abort of this.#aborts.splice(0)) abort();
   }
