@@ -303,9 +303,9 @@ func (a *attempt) abandon() {
 	switch inv := a.inv; {
 	case a.isRunning && inv.isLost && a.op.isMarked:
 		a.cancelAfter(inv.worker.config.Grace)
-	case a.isRunning && inv.isLost && (inv.task.afterFailure != nil || inv.claim.Parent != ""):
+	case a.isRunning && inv.isLost && inv.mayBeUndone():
 		a.cancelAfter(inv.worker.config.Grace)
-		inv.spareIfAwaited(a)
+		inv.spareIfAwaited(a.cancel)
 	case a.isRunning && inv.sparesSteps && inv.outcome == OutcomeFailed:
 		a.cancelAfter(time.Until(inv.timeoutAt))
 	default:
@@ -320,17 +320,19 @@ func (a *attempt) abandon() {
 }
 
 // cancelAfter gives the function time to return a late result.
-func (a *attempt) cancelAfter(delay time.Duration) {
-	w := a.inv.worker
+func (a *attempt) cancelAfter(delay time.Duration) { a.inv.worker.cancelAfter(a.ctx, a.cancel, delay) }
+
+// cancelAfter makes a stopping worker wait until ctx is done.
+func (w *Worker) cancelAfter(ctx context.Context, cancel context.CancelCauseFunc, delay time.Duration) {
 	w.sparedCalls.Add(1)
 	go func() {
 		defer w.sparedCalls.Add(-1)
 		select {
-		case <-a.ctx.Done():
+		case <-ctx.Done():
 		case <-w.alive.Done():
 		case <-time.After(delay):
 		}
-		a.cancel(ErrInterrupted)
+		cancel(ErrInterrupted)
 	}()
 }
 

@@ -143,6 +143,7 @@ func (inv *invocation) enter(caller goroutineKind) error {
 		runtime.Goexit()
 	}
 	if caller == branchGoroutine {
+		inv.cancel(ErrInterrupted) // A function without steps may have been spared until now.
 		runtime.Goexit()
 	}
 	// The task function may be waiting for this goroutine, and would take its exit for a success.

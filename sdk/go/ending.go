@@ -182,6 +182,8 @@ func (inv *invocation) stop(outcome Outcome) {
 		}
 		inv.close(op)
 	}
-	inv.cancel(ErrInterrupted)
+	if !inv.isOwnCall {
+		inv.cancel(ErrInterrupted)
+	}
 	inv.unwindBranches()
 }

@@ -20,8 +20,9 @@ type lostLease struct {
 	isLost      bool
 	settleBy    time.Time // zero unless the server is waiting for the final report
 	unsaved     []runningStep
-	spared      []*attempt // until the result of the first settle command
-	stopHolding func()     // lets the run's retry start on this worker
+	isOwnCall   bool                      // the task function has no steps and is still running, so it counts as a running step
+	spared      []context.CancelCauseFunc // until the result of the first settle command
+	stopHolding func()                    // lets the run's retry start on this worker
 	isTimedOut  atomic.Bool
 	reasonKnown chan struct{} // exists if the worker has to ask why the lease is gone
 }
@@ -78,10 +79,19 @@ func (inv *invocation) loseBecause(reason string) {
 				inv.logger().Warn("a task function ignores its cancelled context, and now overlaps with other work")
 			})
 		}
+		if inv.current != nil && len(inv.branches) == 1 && len(inv.history.steps) == 0 && inv.mayBeUndone() {
+			inv.isOwnCall = true
+			inv.worker.cancelAfter(inv.ctx, inv.cancel, inv.worker.config.Grace)
+			inv.spareIfAwaited(inv.cancel)
+		}
 		inv.stop(OutcomeInterrupted)
 		inv.worker.forget(inv)
 	}
 	inv.beginSettling()
+}
+
+func (inv *invocation) mayBeUndone() bool {
+	return inv.task.afterFailure != nil || inv.claim.Parent != ""
 }
 
 // beginSettling is called again if the ending of an invocation finds that its lease is lost.
@@ -101,6 +111,11 @@ func (inv *invocation) noteFunctionReturned() {
 	if inv.current, inv.isInBatch = nil, false; inv.stopHolding != nil {
 		inv.stopHolding()
 	}
+	if inv.isOwnCall {
+		inv.isOwnCall = false
+		inv.settle()
+		inv.cancel(ErrInterrupted)
+	}
 }
 
 // settle delays the run's failure handler until the step functions have returned, or for the grace period.
@@ -109,7 +124,7 @@ func (inv *invocation) settle() {
 		return
 	}
 	left := time.Until(inv.settleBy)
-	cmd := &command{Type: "settle", Final: len(inv.calls) == 0 || left <= 0}
+	cmd := &command{Type: "settle", Final: (len(inv.calls) == 0 && !inv.isOwnCall) || left <= 0}
 	for _, a := range inv.calls {
 		cmd.Running = append(cmd.Running, a.runningStep())
 	}
@@ -129,17 +144,17 @@ func (inv *invocation) settle() {
 	}
 }
 
-// spareIfAwaited lets the step continue if a failure handler waits for it, because a cancelled call could take effect
+// spareIfAwaited lets a call continue if a failure handler waits for it, because a cancelled call could take effect
 // after the handler's undo.
-func (inv *invocation) spareIfAwaited(a *attempt) {
-	if inv.spared = append(inv.spared, a); len(inv.spared) == 1 {
+func (inv *invocation) spareIfAwaited(cancel context.CancelCauseFunc) {
+	if inv.spared = append(inv.spared, cancel); len(inv.spared) == 1 {
 		time.AfterFunc(firstResultWait, func() { inv.update(inv.cancelSpared) })
 	}
 }
 
 func (inv *invocation) cancelSpared() {
-	for _, a := range inv.spared {
-		a.cancel(ErrInterrupted)
+	for _, cancel := range inv.spared {
+		cancel(ErrInterrupted)
 	}
 	inv.spared = nil
 }

@@ -119,6 +119,68 @@ func TestHandlerWaitsForARunningStepAndReadsItsLateResult(t *testing.T) {
 	equal(t, j.String(), "start, refund ch_1[]")
 }
 
+// abortWait is longer than a worker takes to notice a cancellation and to abort the run.
+const abortWait = 3 * time.Second
+
+// startCheckout starts a parent whose child charges until the returned channel is closed.
+func startCheckout(t *testing.T, j *journal, hasHandler, hasStep bool) (*ff.Worker, chan struct{}) {
+	t.Helper()
+	mayReturn := make(chan struct{})
+	charge := func(ctx context.Context) error {
+		j.add("start")
+		select {
+		case <-mayReturn:
+			j.add("charged")
+		case <-ctx.Done():
+			j.add("aborted")
+		}
+		return nil
+	}
+	pay := job("pay", nil, func(ctx context.Context) error {
+		if hasStep {
+			return ff.Do(ctx, "charge", charge)
+		}
+		return charge(ctx)
+	})
+	checkout := job("checkout", nil, func(ctx context.Context) error { return errorOf(pay.RunChild(ctx, "pay", none{})) })
+	if hasHandler {
+		checkout.AfterFailure(func(context.Context, ff.FailedRun) error { j.add("undo"); return nil })
+	}
+	env := flowfabrictest.New(t)
+	config := workerFor(checkout, pay)
+	config.Grace = time.Hour
+	worker := env.StartWorker(config)
+	run := must(checkout.Submit(t.Context(), env.Client, none{}, nil))
+	j.await(t, "start")
+	check(run.Cancel(t.Context(), ""))
+	return worker, mayReturn
+}
+
+func TestHandlerWaitsForAChildWithoutSteps(t *testing.T) {
+	var j journal
+	_, mayReturn := startCheckout(t, &j, true, false)
+	time.Sleep(abortWait)
+	close(mayReturn)
+	j.await(t, "undo")
+	equal(t, j.String(), "start, charged, undo")
+}
+
+func TestChildWithoutStepsIsAbortedIfNoHandlerWaits(t *testing.T) {
+	var j journal
+	startCheckout(t, &j, false, false)
+	j.await(t, "aborted")
+}
+
+func TestStoppingWorkerWaitsForAChildThatItsParentWillUndo(t *testing.T) {
+	for _, hasStep := range []bool{true, false} {
+		var j journal
+		worker, mayReturn := startCheckout(t, &j, true, hasStep)
+		time.AfterFunc(abortWait, func() { close(mayReturn) })
+		check(worker.Stop(t.Context()))
+		equal(t, strings.HasPrefix(j.String(), "start, charged"), true)
+	}
+}
+
 func TestStoppingWorkerWarnsAboutAStepThatItAbandons(t *testing.T) {
 	var j journal
 	task := job("order", nil, func(ctx context.Context) error {
