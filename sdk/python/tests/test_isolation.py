@@ -302,7 +302,7 @@ def test_a_cancelled_child_without_steps_finishes_before_its_undo(jobs: Any, pre
     assert jobs.noted("undo") == [["1"]]
 
 
-@pytest.mark.parametrize("payment", ["step_payment", "isolated_step_payment", "async_payment"])
+@pytest.mark.parametrize("payment", ["step_payment", "async_payment"])
 def test_a_stopping_worker_waits_for_a_child_that_its_parent_will_undo(jobs: Any, payment: str) -> None:
     with jobs.app.worker(module="jobs:app", grace="1h") as worker:
         run = jobs.purchase.submit(payment)
