@@ -71,11 +71,17 @@ def claim_all(store: Store) -> dict[str, list[str]]:
     return {queue: sorted(runs) for queue, runs in claimed.items()}
 
 
+def submit_with_last_release(store: Store) -> str:
+    return store.ff_output("-q", "submit", "mail", "--lane", "imports", build=build_of(VERSION_0_6)).strip()
+
+
 def sweep(store: Store, kills_at_every_request: bool) -> None:
     store.save()
     total = migrate(store)
     assert store.oldest_format() == SHARED_FORMAT
-    expected_definitions, expected_runs = definitions(store), claim_all(store)
+    expected_runs = claim_all(store)
+    submit_with_last_release(store)  # which adds its own row types to PostgreSQL
+    expected_definitions = definitions(store)
     assert all(len(expected_runs[queue]) >= count for queue, count in QUEUES.items()), expected_runs
 
     stride = 1 if kills_at_every_request else max(total // SAMPLE_SIZE, 1)
@@ -92,7 +98,7 @@ def sweep(store: Store, kills_at_every_request: bool) -> None:
             states.add(state)
         unfinished += store.oldest_format() < SHARED_FORMAT
         try:
-            run = store.ff_output("-q", "submit", "mail", "--lane", "imports", build=build_of(VERSION_0_6)).strip()
+            run = submit_with_last_release(store)
             store.ff_output("schema")
             assert store.oldest_format() == SHARED_FORMAT
             found = definitions(store)
