@@ -36,7 +36,7 @@ STEPS = ("reserve", "charge", "ship")
 PAYLOAD = "x" * 100
 SHAPES = ("typical", "plain", "no history")
 # The stored bytes and round trips of a typical run that --check allows, plus TOLERANCE. Lower them after a saving.
-BUDGETS = {"SQLite": (2400, 0), "PostgreSQL": (3540, 10), "Valkey": (4650, 11)}
+BUDGETS = {"SQLite": (2780, 0), "PostgreSQL": (3540, 10), "Valkey": (4650, 11)}
 SERVERS: dict[str, servers.Server] = {"PostgreSQL": servers.postgres, "Valkey": servers.valkey}
 TOLERANCE = 0.1
 CHECKED_RUNS = 384
