@@ -125,7 +125,8 @@ class AppClient:
             task: A task or its name.
             status: A value of `Run.status`, or a list of them.
             tags: Tags that the runs must have, such as `{"user": "7"}`.
-            parent: A run or its ID, to list its children. `"none"` lists the runs that have no parent.
+            parent: A run or its ID, to list its children and its failure handler. `"none"` lists the runs that have
+                no parent.
             queue: The name of a queue.
             key: The key that the runs were submitted with.
             dismissed: `True` selects only dismissed runs, and `False` omits them.
