@@ -190,7 +190,8 @@ class Audit:
         """A failure in another branch interrupts cleanup that outlasts the grace period. A cancellation never does."""
         if self._saga.is_hasty:  # Exception: reference/guarantees.md#late-call
             return any(entry["event"] == "error" for entry in self._seen.entries[: repeat.started])
-        # Exception: reference/retries-and-warnings.md#parent-fails-during-cleanup. Even then, a marked step runs to its end.
+        # Exception: reference/retries-and-warnings.md#parent-fails-during-cleanup
+        # Even then, a marked step runs to its end.
         is_marked = next(parent["marked"] for parent in reversed(parents) if parent["op"] == "saga")
         is_retried_child = len(self._runs_of(parents)) > 1 and self._seen.retried_at > 0
         return is_retried_child and (first.outcome == "end" or not is_marked)
