@@ -4,6 +4,7 @@ import contextlib
 import datetime
 import logging
 import threading
+import time
 
 from ._client.unserved_queues import UnservedQueues
 from ._definition.registry import Tasks
@@ -146,8 +147,8 @@ class TestApp(App):
         """Move the clock forward, and run everything that becomes due on the way: sleeps, timeouts, retries and
         schedules.
 
-        It returns when the worker has processed that work. It waits at most 30 seconds of real time for a task that is
-        still running.
+        It returns when the worker has processed that work and called the `on_failure` hooks. It waits at most 30
+        seconds of real time for a task or hook that is still running.
 
         Args:
             length: A duration, or the `datetime` to advance to. Defaults to 0, which only runs what is already due.
@@ -177,10 +178,26 @@ class TestApp(App):
                 self.work_for(app)
         for _, worker in list(self._workers):
             worker._update()
-        with self.client.executing_due_runs() if isinstance(self.client, InlineClient) else contextlib.nullcontext():
-            self._move_clock(to)
+        if isinstance(self.client, InlineClient):
+            with self.client.executing_due_runs():
+                self._move_clock(to)
+        else:
+            self._move_clock_and_wait_for_hooks(to)
         if self.client.unserved_queues:
             self.client.perform(self.client.unserved_queues.warn())
+
+    def _move_clock_and_wait_for_hooks(self, to: int) -> None:
+        """Failure hooks run in the background and may submit runs, so this repeats until no attempt has failed."""
+        dispatchers = [worker._dispatcher for tasks, worker in list(self._workers) if tasks.hooks.on_failure]
+        deadline = None
+        while not deadline or time.monotonic() < deadline:
+            reported = sum(dispatcher.reports.count for dispatcher in dispatchers)
+            self._move_clock(to)
+            deadline = deadline or time.monotonic() + HANDLER_MS / 1000
+            for dispatcher in dispatchers:
+                dispatcher.wait_for_reports(deadline - time.monotonic())
+            if reported == sum(dispatcher.reports.count for dispatcher in dispatchers):
+                return
 
     def _move_clock(self, to: int) -> None:
         self.client.call("advance_clock", waiting_ms=ADVANCE_MS, to=to, has_wait_ms=True, wait_ms=HANDLER_MS)

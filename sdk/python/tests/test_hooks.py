@@ -6,6 +6,7 @@ import logging
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -80,6 +81,27 @@ def test_each_failed_attempt_is_logged_and_passed_to_hooks(caplog: pytest.LogCap
         assert (fields["run_id"], fields["task"], fields["step"]) == (run.id, "pay", failure.step)
         assert fields["levelname"] == ("ERROR" if failure.final else "WARNING")
     assert sum("raised an exception, which is ignored" in message for message in caplog.messages) == len(failures)
+
+
+def test_advance_waits_for_hooks_and_for_the_runs_that_they_submit(flowfabric_app: TestApp) -> None:
+    alerts = list[str]()
+
+    @flowfabric_app.task
+    def alert(task: Task, name: str) -> None:
+        alerts.append(name)
+
+    @flowfabric_app.task(retries=0)
+    def pay(task: Task) -> None:
+        raise KeyError("cart")
+
+    @flowfabric_app.on_failure
+    def submit_alert(failure: FailedAttempt) -> None:
+        time.sleep(0.2)
+        alert.submit(failure.task)
+
+    pay.options(delay="1m").submit()
+    flowfabric_app.advance("1m")
+    assert alerts == ["pay"]
 
 
 def test_undecodable_input_is_a_final_failure(flowfabric_app: TestApp) -> None:

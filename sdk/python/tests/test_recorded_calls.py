@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 from flowfabric import Activity, App, AsyncTask, FailedAttempt, Run, RunFailed, Snooze, Task
 from flowfabric.testing import TestApp
-from helpers import until
 
 
 @pytest.fixture
@@ -197,7 +196,6 @@ def test_keys_steps_and_hooks_may_submit(app: App, clock: TestApp) -> None:
 
     run = order.submit()
     clock.advance("1h")
-    until(lambda: len(list(app.runs(task="echo"))) >= 3)  # the hook runs in its own thread
     assert (run.status, len(list(app.runs(task="echo")))) == ("completed", 3)
 
 

@@ -173,6 +173,12 @@ class Dispatcher(BaseHost):
         with self._lock:
             return any(run.is_ended for run, _ in self._held.values())
 
+    def wait_for_reports(self, timeout_s: float) -> None:
+        """A failure is reported when its response arrives, which is after the server has recorded it."""
+        with self._lock:
+            self._has_fewer_runs.wait_for(lambda: not any(run.is_ended for run, _ in self._held.values()), timeout_s)
+        self.reports.wait(timeout_s)
+
     def wait_until_idle(self, timeout_s: float) -> list[str]:
         """Returns the task names of the runs that are still active."""
         deadline = time.monotonic() + timeout_s

@@ -30,6 +30,7 @@ class Reports:
         self.start_report: Callable[..., None] = pool.run  # an inline test sets these two
         self.observer: Callable[[Fields, FailedAttempt], None] | None = None
         self._event_loop = event_loop
+        self.count = 0  # of all reports so far
         self._lock = threading.Lock()
         self._latest: dict[str, threading.Event] = {}  # by run ID, and set when that report is done
 
@@ -58,6 +59,7 @@ class Reports:
             self.observer(claim, failure)
         done = threading.Event()
         with self._lock:
+            self.count += 1
             previous, self._latest[failure.run_id] = self._latest.get(failure.run_id), done
 
         def report() -> None:
