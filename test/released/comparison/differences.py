@@ -1,6 +1,5 @@
 """Finds where two logs of a saga diverge."""
 
-import itertools
 from dataclasses import dataclass
 
 from lockstep import Entry
@@ -45,8 +44,13 @@ def count_comparable_entries(saga: Saga, log: list[Entry]) -> int | None:
     if Entry(TOP, "status", value="failed") not in log:
         return None
     outcomes = [entry for entry in log if (entry.run, entry.kind) == (TOP, "outcome")]
-    for cleanup, throw in itertools.pairwise(outcomes):
-        if throw.value == "thrown" and cleanup.value == "done" and saga.places[cleanup.node].node["cleanup"]:
+    cleanups = [entry for entry in outcomes if entry.value == "done" and saga.places[entry.node].node["cleanup"]]
+    for index, throw in enumerate(outcomes):
+        if throw.value != "thrown":
+            continue
+        if outcomes[-1] in cleanups and all(entry in cleanups for entry in outcomes[index + 1 :]):  # in `finally`
+            return log.index(outcomes[-1]) + 1
+        if index and outcomes[index - 1] in cleanups:
             return log.index(throw) + 1
     return None
 
