@@ -161,8 +161,9 @@ func resumeAfterCleanup(t *testing.T, run *ff.Run[struct{}], d ff.RunDescription
 	if d.Status != ff.StatusFailed || strings.Contains(d.Reason, errSoldOut.Error()) {
 		return false
 	}
-	equal(t, must(run.PreviewRetry(t.Context(), nil)).Reason, "retried_after_cleanup")
-	check(run.Retry(t.Context(), &ff.RetryOptions{Force: true}))
+	// A step can also have sold out after the group's first error. An automatic retry would keep that failure.
+	equal(t, must(run.PreviewRetry(t.Context(), &ff.RetryOptions{Keep: true})).Reason, "retried_after_cleanup")
+	check(run.Retry(t.Context(), &ff.RetryOptions{Keep: true, Force: true}))
 	return true
 }
 
