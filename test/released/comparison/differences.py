@@ -39,18 +39,19 @@ class Difference:
 def count_comparable_entries(saga: Saga, log: list[Entry]) -> int | None:
     """Returns where this release's log may leave the last release's, if the run fails directly after a cleanup step.
 
-    CHANGELOG.md: an automatic retry never follows a compensation, because it would continue the undone work.
+    CHANGELOG.md: an automatic retry never follows a compensation, because it would continue the undone work. That
+    includes the steps of a `finally` block that the error passes through, which Python recognizes without a mark.
     """
     if Entry(TOP, "status", value="failed") not in log:
         return None
     outcomes = [entry for entry in log if (entry.run, entry.kind) == (TOP, "outcome")]
-    cleanups = [entry for entry in outcomes if entry.value == "done" and saga.places[entry.node].node["cleanup"]]
     for index, throw in enumerate(outcomes):
         if throw.value != "thrown":
             continue
-        if outcomes[-1] in cleanups and all(entry in cleanups for entry in outcomes[index + 1 :]):  # in `finally`
-            return log.index(outcomes[-1]) + 1
-        if index and outcomes[index - 1] in cleanups:
+        later = outcomes[index + 1 :]
+        if later and all(entry.value == "done" and saga.places[entry.node].is_handler for entry in later):
+            return log.index(later[-1]) + 1
+        if index and outcomes[index - 1].value == "done" and saga.places[outcomes[index - 1].node].node["cleanup"]:
             return log.index(throw) + 1
     return None
 
