@@ -288,6 +288,45 @@ static void shards_drop_a_lost_change_that_was_newer_than_the_stamps(void **stat
   copy_a_change_that_home_then_loses(1);
 }
 
+/* ---- concurrent changes ---- */
+
+struct rival {
+  bool is_copying;
+  int changes;
+};
+
+static enum ff_rc change_and_copy_before_read(void *user, struct ff_error *error) {
+  struct rival *rival = user;
+  if (rival->is_copying) return FF_OK;
+  rival->is_copying = true;
+  set_state_at_home("other", rival->changes++ % 2 ? "active" : "paused");
+  assert_int_equal(shard_copy_definitions(executor_of(engine_of(1))->shard, error), FF_OK);
+  rival->is_copying = false;
+  return FF_OK;
+}
+
+static void a_copy_succeeds_if_other_copies_keep_overtaking_it(void **state) {
+  (void)state;
+  struct memory_store *home = (void *)engine_of(HOME)->store;
+  struct rival rival = {0};
+  struct ff_error error;
+  struct arena arena;
+  run(first, "register_lane lane_id=q");
+  run(first, "register_lane lane_id=other");
+  set_state_at_home("q", "disabled");
+  home->faults.before_fetch = change_and_copy_before_read;
+  home->faults.user = &rival;
+  enum ff_rc rc = shard_copy_definitions(executor_of(engine_of(1))->shard, &error);
+  home->faults.before_fetch = NULL;
+  assert_int_equal(rc, FF_OK);
+  assert_true(rival.changes > 1);
+  arena_init(&arena);
+  const struct lane *copied =
+      load_row(engine_of(1), RECORD_KIND_lane, &(struct lane){.lane_id = TEXT_LIT("q")}, &arena);
+  assert_int_equal(copied->lane_state, FF_lane_state_disabled);
+  arena_fini(&arena);
+}
+
 /* ---- a key of a queue after a move ---- */
 
 #define SUBMIT_MOVED "submit lane_id=q idempotency_key=moved "
@@ -561,6 +600,7 @@ int main(void) {
       WITH_ENGINES(another_engine_finishes_an_interrupted_change),
       WITH_ENGINES(shards_drop_a_change_that_home_has_lost),
       WITH_ENGINES(shards_drop_a_lost_change_that_was_newer_than_the_stamps),
+      WITH_ENGINES(a_copy_succeeds_if_other_copies_keep_overtaking_it),
       WITH_ENGINES(a_moved_key_holds_until_its_run_has_finished),
       WITH_ENGINES(an_interrupted_replacement_asks_for_a_repeat),
       WITH_ENGINES(a_recovered_shard_reports_the_failure),

@@ -19,7 +19,9 @@
 
 enum {
   PAGE_ROWS = 500,
-  ATTEMPTS_MAX = 50,
+  /* The second attempt reads stamps that were written during this call. If another copy replaces those too, it has
+   * read home after the call began, so the shard has every change that the caller is waiting for. */
+  ATTEMPTS_MAX = 2,
   /* The engine that changes a definition copies it. These checks cover its crash. */
   CHECK_AFTER_HINT_MS = 2000,
   CHECK_INTERVAL_MS = 60000,
@@ -180,10 +182,7 @@ enum ff_rc shard_copy_definitions(struct shard *shard, struct ff_error *error) {
   }
   caller_swap(caller);
   check_within(shard, is_current ? CHECK_INTERVAL_MS : RETRY_MS);
-  if (rc != FF_OK || is_current) return rc;
-  return error_set(error, FF_CODE_retry_exhausted,
-                   "the change is saved, but has not reached shard %u yet; retry the call",
-                   shard->index);
+  return rc;
 }
 
 /* ---- routes ---- */

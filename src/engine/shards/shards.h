@@ -218,7 +218,7 @@ struct shard *shard_next(struct shards *shards);
 
 /* A last stage, which brings the copies of every shard up to date and keeps call->result. */
 route_fn route_copy_definitions;
-/* Brings the copies of one shard up to date. Blocks. */
+/* Returns when one shard has the definitions that home had at the call, or newer ones. */
 enum ff_rc shard_copy_definitions(struct shard *shard, struct ff_error *error) MUST_USE;
 route_job_fn definitions_copy_job;
 /* The duty that finishes interrupted changes, and the hooks that make it due. */
