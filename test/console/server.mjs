@@ -119,6 +119,15 @@ export class Server {
     );
   }
 
+  /** Claims `count` runs and ends each with the command. One claim returns the runs of only one shard. */
+  async finishMany(queue, count, command) {
+    await until(`all runs in ${queue} are claimed`, async () => {
+      const runs = await this.claimMany(queue, Math.min(count, 1000));
+      if (runs.length) await this.send(runs.map(({ lease }) => ({ ...command, lease })));
+      return (count -= runs.length) === 0;
+    });
+  }
+
   async claim(queue) {
     let send;
     await until(`there is a run to claim in ${queue}`, async () => ([send] = await this.claimMany(queue, 1)).length);

@@ -299,7 +299,7 @@ testChangingBrowser('a large bulk action can be stopped and repeated, and ends',
   const parent = await server.work('flood-all', { tags });
   for (const count of [1000, 20]) {
     await server.request('runs/batch', { runs: Array(count).fill({ task, queue: task, tags }) });
-    await server.send((await server.claimMany(task, count)).map(({ lease }) => ({ ...fail('no'), lease })));
+    await server.finishMany(task, count, fail('no'));
   }
   await parent(startChild);
   const child = await server.claim('flood-part');
@@ -321,8 +321,7 @@ testChangingBrowser('a large bulk action can be stopped and repeated, and ends',
   await (
     await server.claim('flood-all')
   )(complete());
-  for (const max of [1000, 19])
-    await server.send((await server.claimMany(task, max)).map(({ lease }) => ({ ...complete(), lease })));
+  await server.finishMany(task, 1019, complete());
 });
 
 test('a bulk retry handles each family once, and skips runs that need a decision', async ({ ui, page, server }) => {

@@ -81,8 +81,8 @@ test('a tenant with a hashed key is shown by its name', async ({ ui, server }) =
   const tenant = 'Müller & Söhne GmbH';
   await server.call('set_limit', { limit: 'firm:*', running: 1 });
   await register(server, 'firms', { tasks: [{ name: 'bill-firm', limit_by: { firm: '/name' } }] });
-  for (const key of ['firm-1', 'firm-2']) await server.submit('bill-firm', { key, input: { name: tenant } });
-  await server.claim('bill-firm');
+  await server.work('bill-firm', { key: 'firm-1', input: { name: tenant } });
+  await server.submit('bill-firm', { key: 'firm-2', input: { name: tenant } });
   assert.deepEqual(await server.claimMany('bill-firm', 1), []);
   await ui.open('queues');
   await ui.click(ui.link(/run/, ui.row(`firm:${tenant}`)));
