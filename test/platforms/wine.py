@@ -17,7 +17,15 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 BUILD = HERE.parents[1] / "build"
 RUNTIMES = BUILD / "windows-runtimes"
-PACKAGES = ["python=3.15", "nodejs=26"]
+# These are older than the SDKs require. conda-forge has no Python 3.15 for Windows, and Node.js 24 crashes in Wine 8.
+PACKAGES = ["python=3.14", "nodejs=22"]
+NEWER_DEFAULTS = {
+    "PIP_IGNORE_REQUIRES_PYTHON": "1",
+    "PYTHONUTF8": "1",
+    "NODE_OPTIONS": "--import=data:text/javascript,Error.isError=process.getBuiltinModule('util').types.isNativeError",
+}
+# Wine 8 aborts in these two, which the standard library uses only if they exist.
+SITE_CUSTOMIZE = "import sys, _winapi\ndel _winapi.CopyFile2\nsys.modules['_wmi'] = None\n"
 WINDOWS_PYTHON = BUILD / "installed/my prøject 项目/venv/Scripts/python.exe"
 DEADLINE_S = 3600
 
@@ -32,6 +40,8 @@ def prepare() -> None:
             sys.exit("wine.py: install micromamba, which downloads Python and Node for Windows from conda-forge")
         create = ["micromamba", "create", "-q", "-y", "-p", str(RUNTIMES), "--platform", "win-64", "-c", "conda-forge"]
         subprocess.run([*create, *PACKAGES], check=True, timeout=DEADLINE_S)
+        (RUNTIMES / "Lib/sitecustomize.py").write_text(SITE_CUSTOMIZE)
+    os.environ.update(NEWER_DEFAULTS)
     search_path = ";".join(windows_path(folder) for folder in (RUNTIMES, RUNTIMES / "Library/bin"))
     os.environ.update(WINEPREFIX=str(BUILD / "wine"), WINEDEBUG="-all", WINEPATH=search_path, LC_ALL="C.UTF-8")
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # these runtimes come without bytecode, and start slowly without it
