@@ -266,7 +266,8 @@ class Player:
     def detect_forgotten_key(self, request: Request, response: Response) -> None:
         # Exception: rules/run.md#holding-a-key
         key, run = self.model.key_of(request), self.model.holder(request)
-        is_uncertain = key and run is key.run and key.may_be_forgotten
+        is_sql = request.action.route in history.SQL_ROUTES  # a new ID then means a second queue
+        is_uncertain = key and run is key.run and key.may_be_forgotten and not is_sql
         if not is_uncertain or not response.run_id or self.model.find(response.run_id):
             return
         if run.is_deleted or self.deployment.request(f"/v1/runs/{run.id}")["status"] != "cancelled":
