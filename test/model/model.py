@@ -234,8 +234,10 @@ class Key:
         """Without `until`, the key lasts for a day after its run has finished."""
         return 0 if self.until or self.run.is_deleted else self.run.finished_at + KEY_WINDOW
 
-    def observe_extension(self, now: int, response: Response) -> None:
+    def observe_extension(self, now: int, request: Request, response: Response) -> None:
         """Exception: reference/policies.md#retention. Deleting the run may or may not end that day early."""
+        if request.action.route in SQL_ROUTES and self.run.request.action.route in SQL_ROUTES:
+            return  # SQL derives the ID from the key, so its new run has the deleted run's ID
         end = self.run.finished_at + KEY_WINDOW
         if self.run.is_deleted and not self.until and self.window_end <= now < end:
             is_held = self.run.id == response.run_id or self.run.id in (response.error or "")
@@ -346,7 +348,7 @@ class Model:
 
     def submit(self, request: Request, response: Response) -> None:
         if key := self.key_of(request):
-            key.observe_extension(self.now, response)
+            key.observe_extension(self.now, request, response)
         action, run = request.action, self.holder(request)
         if action.invalid:
             self.features.add("invalid")
