@@ -28,7 +28,7 @@ ff_test(seeds/celery_shutdowns e2e python3 -B -m pytest -q -p no:cacheprovider -
 foreach(seed 731905448 731908253)
   ff_test(seeds/failed/model_${seed} e2e ${model} sqlite=1 --seed ${seed})
 endforeach()
-foreach(seed 48 852 33880038)
+foreach(seed 48 852 33880038 345990037 345990044 345990049 345990075)
   ff_test(seeds/failed/model_${seed} e2e ${model} postgres=1 --seed ${seed})
 endforeach()
 foreach(seed 2070 4302 4408 4534 8293 100556)

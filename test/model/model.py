@@ -22,6 +22,7 @@ EVENT_WINDOW = 7 * 24 * HOUR
 OWN_SUBJECT_WINDOW = 90 * 24 * HOUR
 SIGNAL_KEY_WINDOW = 7 * 24 * HOUR
 NO_HISTORY_RETENTION = HOUR // 12
+WAITING_INSTRUCTIONS = ("sleep", "receive", "listen", "flaky")
 SCHEDULE_PERIOD = 12 * HOUR
 BATCH_SIZE = 3
 FAILED = ("failed", "timed_out")
@@ -142,6 +143,7 @@ class Run:
     is_parked: bool = False  # an event created it during a drain
     is_open: bool = False  # invoked since it was created or retried
     invocations: int = 0
+    has_waited: bool = False  # in its first step, which only a fresh retry clears
     is_discarded: bool = False
     dismissal: str | None = None  # counts only after an unsuccessful ending
     may_be_superseded: bool = False  # Exception: rules/run.md#holding-a-key
@@ -176,7 +178,8 @@ class Run:
     def awaits_retry_as_job(self) -> bool:
         """Whether the run has no steps, and its next attempt would overwrite the result of a newer run."""
         is_waiting = not self.outcome and (self.task == "batch" or not self.is_open)
-        return bool(self.invocations) and not self.saved and is_waiting
+        kept = [one for one in self.saved.values() if not (isinstance(one, Run) and one.resumes_with_parent)]
+        return bool(self.invocations) and not kept and not self.has_waited and is_waiting
 
     def dismiss(self, reason: str) -> None:
         self.dismissal = self.dismissal or reason
@@ -234,12 +237,12 @@ class Key:
         """Without `until`, the key lasts for a day after its run has finished."""
         return 0 if self.until or self.run.is_deleted else self.run.finished_at + KEY_WINDOW
 
-    def observe_extension(self, now: int, request: Request, response: Response) -> None:
+    def may_be_extended(self, now: int) -> bool:
         """Exception: reference/policies.md#retention. Deleting the run may or may not end that day early."""
-        if request.action.route in SQL_ROUTES and self.run.request.action.route in SQL_ROUTES:
-            return  # SQL derives the ID from the key, so its new run has the deleted run's ID
-        end = self.run.finished_at + KEY_WINDOW
-        if self.run.is_deleted and not self.until and self.window_end <= now < end:
+        return self.run.is_deleted and not self.until and self.window_end <= now < self.run.finished_at + KEY_WINDOW
+
+    def observe_extension(self, now: int, response: Response) -> None:
+        if self.may_be_extended(now):
             is_held = self.run.id == response.run_id or self.run.id in (response.error or "")
             self.window_end = now + 1 if is_held else self.window_end
 
@@ -309,6 +312,11 @@ class Model:
                 return run if not until or replace(key, run=run).is_held(self.now, until) else None
         return None
 
+    def can_predict_sql(self, request: Request) -> bool:
+        """SQL derives the ID from the key, so it returns a deleted run's ID whether or not it creates a new run."""
+        key, earlier = self.key_of(request), self.from_sql.get((request.action.task, request.key), [])
+        return not (key and key.may_be_extended(self.now) and any(run is key.run for run, _ in earlier))
+
     def submit_from_sql(self, request: Request, run_id: str) -> None:
         """SQL also recognizes its own keys for as long as their runs are stored (reference/stores.md)."""
         key, run, returned = self.key_of(request), self.holder(request), self.find(run_id)
@@ -348,7 +356,7 @@ class Model:
 
     def submit(self, request: Request, response: Response) -> None:
         if key := self.key_of(request):
-            key.observe_extension(self.now, request, response)
+            key.observe_extension(self.now, response)
         action, run = request.action, self.holder(request)
         if action.invalid:
             self.features.add("invalid")
@@ -561,7 +569,7 @@ class Model:
         run.is_discarded = run.may_be_superseded = run.is_replaced = run.is_parked = False
         run.saved = {name: result for name, result in run.saved.items() if name not in run.values_after_step}
         if fresh:
-            run.saved, run.unread, run.hands_over = {}, [], True
+            run.saved, run.unread, run.hands_over, run.has_waited = {}, [], True, False
             run.news, run.unheard = [event for event in run.news if event is not run.unheard], None
             run.conversation.restart(is_fresh_retry=True)
         run.resumes_with_parent = False
@@ -688,6 +696,7 @@ class Model:
         run.has_started = run.is_open = True
         run.expires_at = None
         run.invocations += 1
+        run.has_waited = any(first in WAITING_INSTRUCTIONS for first in run.request.program[start : start + 1])
 
     def shard_of(self, run: Run) -> int:
         return int(run.id.partition(".")[0] or 0) % self.shards
@@ -793,6 +802,7 @@ class Model:
         if seen["queue"] == current:
             is_override = request.action.route in ("python", "transaction") and not request.inherits_queue
             may_move = not (is_override and is_registered) or run.has_default_queue or request.action.debounce
+            may_move = may_move or run.edited_label  # Exception: reference/worker-behavior.md#existing-runs
             require(may_move, "definition", f"{run} has left the queue that its submitter chose")
             run.has_left_active_queue = not self.is_paused(run)
             run.request = request._replace(queue=current, inherits_queue=True)

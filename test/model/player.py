@@ -247,6 +247,8 @@ class Player:
         requests = [Request(action, next(self.labels), one, next(keys), queue, inherits) for one in action.programs]
         if not action.is_consistent():
             return
+        if action.route in history.SQL_ROUTES and not all(map(self.model.can_predict_sql, requests)):
+            return
         if self.model.is_draining(requests[0]):
             if action.route in history.SQL_ROUTES:
                 return  # the row would become a run at a time that the model can't predict
