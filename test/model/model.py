@@ -696,7 +696,8 @@ class Model:
         run.has_started = run.is_open = True
         run.expires_at = None
         run.invocations += 1
-        run.has_waited = any(first in WAITING_INSTRUCTIONS for first in run.request.program[start : start + 1])
+        program = () if run.task == "batch" else run.request.program[start:]  # a batch function has no steps
+        run.has_waited = bool(program) and program[0] in WAITING_INSTRUCTIONS
 
     def shard_of(self, run: Run) -> int:
         return int(run.id.partition(".")[0] or 0) % self.shards
