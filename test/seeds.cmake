@@ -25,7 +25,7 @@ ff_test(seeds/celery_shutdowns e2e python3 -B -m pytest -q -p no:cacheprovider -
 # ---- seeds that have failed ----
 # A change to a generator changes what a seed means, so also save each shrunk failure as an ordinary test.
 # sim/shards lists its own seeds.
-foreach(seed 731905448 731908253)
+foreach(seed 731905448 731908253 226150032)
   ff_test(seeds/failed/model_${seed} e2e ${model} sqlite=1 --seed ${seed})
 endforeach()
 foreach(seed 48 852 33880038 345990037 345990044 345990049 345990075)

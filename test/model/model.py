@@ -827,6 +827,9 @@ class Model:
             seen = listing.get(run.id, {})
             if run.task == "batch" and run.request.program and run.is_open and seen.get("status") == "failed":
                 self.finish(run, "failed")  # how many attempts a poison item gets depends on its batches
+            if run.may_be_superseded and run.awaits_retry_as_job() and seen.get("status") == "cancelled":
+                run.dismiss("superseded")
+                self.finish(run, "cancelled")
             if "started_at" in seen:  # a claim counts, even if a stopping worker released the run without calling it
                 run.has_started, run.expires_at = True, None
         self.follow([entry for entry in journal if entry[0] == "handle"])
