@@ -67,9 +67,11 @@ struct script_http *script_http_open(struct engine *const *engine, const char *c
   o.threads = 1;
   o.body_max = o.many_max = 64u << 20; /* the limits of the engine are the script's affair */
   h->server = httpd_start(&o, &e);
-  snprintf(url, sizeof url, "http%s://127.0.0.1:%u%s%s%s", certificates ? "s" : "",
-           h->server ? httpd_port(h->server) : 0, certificates ? "?tls_ca=" : "",
-           certificates ? certificates : "", certificates ? "/ca.pem" : "");
+  /* With sanitizers on a busy machine, a script's largest calls exceed the default timeout. */
+  snprintf(url, sizeof url, "http%s://127.0.0.1:%u?timeout_ms=600000%s%s%s",
+           certificates ? "s" : "", h->server ? httpd_port(h->server) : 0,
+           certificates ? "&tls_ca=" : "", certificates ? certificates : "",
+           certificates ? "/ca.pem" : "");
   if (h->server && client_open(ff_text(url), &options, &h->client, &e) == FF_OK) {
     client_mints_no_ids(h->client);
     return h;
