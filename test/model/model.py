@@ -249,7 +249,7 @@ class Key:
     def return_to(self, run: Run, now: int) -> None:
         """A retry neither restarts nor shortens a window."""
         if not self.is_held(now):
-            self.until = "started" if run.until == "started" else "finished"
+            self.until = run.until if isinstance(run.until, str) else "finished"
         elif isinstance(self.until, int):
             self.until, self.remembered_until = None, self.window_end
         self.run, self.may_be_forgotten = run, False
@@ -803,7 +803,8 @@ class Model:
         if seen["queue"] == current:
             is_override = request.action.route in ("python", "transaction") and not request.inherits_queue
             may_move = not (is_override and is_registered) or run.has_default_queue or request.action.debounce
-            may_move = may_move or run.edited_label  # Exception: reference/worker-behavior.md#existing-runs
+            # Exception: reference/worker-behavior.md#existing-runs
+            may_move = may_move or run.edited_label or run.start
             require(may_move, "definition", f"{run} has left the queue that its submitter chose")
             run.has_left_active_queue = not self.is_paused(run)
             run.request = request._replace(queue=current, inherits_queue=True)
