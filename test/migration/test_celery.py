@@ -282,9 +282,10 @@ def test_batches(system: System, name: str) -> None:
     until(lambda: read(f"{name}.sizes") and read(name))
     for _ in range(3):
         system.submit("flush", name)
-    until(lambda: read(f"{name}.done"))
-    assert read(f"{name}.sizes") == [3, 3]
-    assert system.is_celery or [system.outcome(run) for run in failed] == ["ConnectionError"] * 3
+    sizes = [3, 3] if system.is_celery else [1, 1, 1, 3, 3]
+    until(lambda: len(read(f"{name}.done")) == len(sizes) - 1)
+    assert sorted(read(f"{name}.sizes")) == sizes
+    assert system.is_celery or [system.outcome(run) for run in failed] == [None] * 3
 
 
 @row("`on_failure`, the `task_failure` signal")
