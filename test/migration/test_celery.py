@@ -301,7 +301,10 @@ def test_failure_hook(system: System, name: str) -> None:
 def test_progress(system: System, name: str) -> None:
     run = system.submit("reporting", name)
     until(lambda: read(name))
-    assert (run.info["percent"] if system.is_celery else run.describe().progress.percent) == 80
+    if system.is_celery:
+        assert run.info["percent"] == 80
+    else:  # task.progress doesn't wait for its commit
+        until(lambda: (progress := run.describe().progress) and progress.percent == 80)
 
 
 @row("Celery beat")
