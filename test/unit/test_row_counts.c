@@ -303,6 +303,28 @@ static void a_queue_is_listed_without_scanning_default(void **state) {
   ff_clear(&page);
 }
 
+/* The queue's index runs out of rows at the same step at which the tag's index fills the page. */
+static void a_full_page_of_tagged_runs_needs_no_second_walk(void **state) {
+  enum { PAGE = 500 };
+  struct ff_pair tag = {TEXT_LIT("import"), TEXT_LIT("old")};
+  struct ff_query_executions_result page;
+  (void)state;
+  for (int i = 0; i < 4 * PAGE; i++) (void)submit("q", (struct ff_bytes){0});
+  world.now++;
+  for (int i = 0; i < 2 * PAGE; i++) {
+    struct ff_submit_result run;
+    CALL(submit, &run, .lane_id = TEXT_LIT("q"), .tags = {&tag, 1});
+    cancel(ff_text(run.execution_id.text));
+    ff_clear(&run);
+  }
+  world.rows_read = 0;
+  CALL(query_executions, &page, .lane_id = TEXT_LIT("q"), .tag_key = tag.key,
+       .tag_value = tag.value, .public_state = TEXT_LIT("completed,cancelled"), .limit = PAGE);
+  assert_int_equal(page.executions.count, PAGE);
+  assert_in_range(world.rows_read, PAGE, 4 * (PAGE + 1)); /* a second walk reads over 2,600 */
+  ff_clear(&page);
+}
+
 /* Runs with keys are spread over partitions, so the index doesn't have them in claim order. */
 static void runs_ahead_are_counted_without_loading_them(void **state) {
   static const uint32_t positions[] = {0, 10, 50, 555, 1000, 1001, 1099};
@@ -337,6 +359,7 @@ int main(void) {
                                      TEST(commits_and_their_loads_are_bounded_by_bytes),
                                      TEST(runs_ahead_are_counted_without_loading_them),
                                      TEST(approvals_are_listed_without_reading_other_waits),
-                                     TEST(a_queue_is_listed_without_scanning_default)};
+                                     TEST(a_queue_is_listed_without_scanning_default),
+                                     TEST(a_full_page_of_tagged_runs_needs_no_second_walk)};
   return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -707,7 +707,8 @@ static enum ff_rc walk_widening(struct tx *tx, const struct ff_query_executions_
   if (!(wants_ready || by_tasks || by_finished) || p->rows_max <= CHUNK)
     return walk_ranges(tx, a, p, out, e);
   struct query_prep *own = arena_copy(tx_arena(tx), p, sizeof *p);
-  own->rows_max = p->limit > CHUNK ? p->limit : CHUNK;
+  /* The extra row lets a way that fills the page finish before a less selective way runs out of rows. */
+  if (p->limit < p->rows_max) own->rows_max = p->limit >= CHUNK ? p->limit + 1 : CHUNK;
   TRY(walk_ranges(tx, a, own, out, e));
   if (!out->more || out->page.count == out->page.limit) return FF_OK;
   own->rows_max = p->rows_max;
