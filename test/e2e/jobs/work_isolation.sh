@@ -1,5 +1,6 @@
 #!/bin/sh
-# A busy `ff work` leaves a run that needs isolation queued, and takes no other runs until it has executed it (TR-5).
+# A busy `ff work` leaves a run that needs isolation queued, takes no other runs until it is idle, and executes that run
+# alone (TR-5).
 . "$(dirname "$0")/../lib.inc"
 start_server --store-url "sqlite:$work/work.db"
 export FF_URL="http://127.0.0.1:$port"
@@ -33,5 +34,11 @@ expect 0 get suspect -o json
 has out '"leased":false'
 
 touch finish
+expect 0 wait suspect --timeout 60s
 expect 0 wait later --timeout 60s
-equal "$(xargs <effects)" 'long began long ended suspect began suspect ended later began later ended' 'the effects'
+# The worker has two claims in flight when it becomes idle, and either response can arrive first.
+case $(xargs <effects) in
+  'long began long ended suspect began suspect ended later began later ended') ;;
+  'long began long ended later began later ended suspect began suspect ended') ;;
+  *) fail "the runs did not execute one at a time: $(xargs <effects)" ;;
+esac
