@@ -90,10 +90,11 @@ def test_every_caller_gets_an_outage() -> None:
 
 
 def test_a_parent_of_many_children_lends_its_slot_and_is_suspended_if_they_are_slow(app: App) -> None:
-    invocations = []
+    invocations, started = [], set()
 
     @app.task
     async def child(task: AsyncTask, number: int) -> int:
+        started.add(number)
         return await task.signal("number") if number == 299 else number
 
     @app.task
@@ -103,6 +104,9 @@ def test_a_parent_of_many_children_lends_its_slot_and_is_suspended_if_they_are_s
 
     with app.worker(concurrency=1):
         run = parent.submit()
+        # A busy machine can suspend the parent early. Each child then costs a replay, so only a stall is a failure.
+        for count in range(10, 301, 10):
+            until(lambda count=count: len(started) >= count)
         until(lambda: list(app.runs(status="awaiting_signal")) and run.status == "awaiting_children")
         next(iter(app.runs(status="awaiting_signal"))).signal("number", 299)
         assert run.result() == sum(range(300))
